@@ -25,6 +25,21 @@ fn a_token_round_trips_through_bytes() {
     }
 }
 
+#[test]
+fn serde_encodes_a_token_as_its_bytes() {
+    for seen in [Seen::default(), token()] {
+        let bytes = seen.to_bytes();
+        let binary = postcard::to_allocvec(&seen).expect("an encoding");
+        assert_eq!(Ok(&binary), postcard::to_allocvec(&bytes).as_ref());
+        assert_eq!(postcard::from_bytes(&binary).as_ref(), Ok(&seen));
+
+        let json = serde_json::to_string(&seen).expect("an encoding");
+        assert_eq!(json, serde_json::to_string(&bytes).expect("an encoding"));
+        assert_eq!(serde_json::from_str::<Seen>(&json).expect("a token"), seen);
+    }
+    assert!(serde_json::from_str::<Seen>("[0, 0, 0]").is_err());
+}
+
 /// Clients may keep tokens while the nodes are upgraded.
 #[test]
 fn the_bytes_of_tokens_do_not_change() {
