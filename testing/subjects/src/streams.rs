@@ -18,6 +18,8 @@ pub(crate) const SHARED_OPTIONS: u64 = 0x6f70_7473;
 pub(crate) const NODE_OPTIONS: u64 = 0x7475_6e65;
 /// Whether the clients of a leaderless store mix consistency levels.
 pub(crate) const MIXED_LEVELS: u64 = 0x6c65_766c;
+/// The order in which each node of a leaderless store lists the members.
+pub(crate) const MEMBER_ORDER: u64 = 0x6f72_6472;
 /// The rates of links and disks.
 pub(crate) const BANDWIDTH: u64 = 0x7261_7465;
 

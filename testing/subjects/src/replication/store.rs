@@ -53,7 +53,7 @@ impl Subject for Cluster {
             siblings_max: pick([few_siblings, 100, 100]),
             message_bytes_max: pick([1, 200, 100_000]),
             bytes_max: pick([few_bytes, 100_000, 100_000]),
-            ..Config::new(id, (1..=u64::from(plan.nodes)).map(NodeId))
+            ..Config::new(id, shuffled_members(id, plan))
         }
     }
 
@@ -184,6 +184,14 @@ impl Cluster {
         let bytes_max = self.config(id, view.plan(), node.app()).bytes_max;
         node.machine().is_some_and(|store| store.status().bytes + 128 > bytes_max)
     }
+}
+
+/// Each node lists the members in an order of its own.
+fn shuffled_members(id: NodeId, plan: &Plan) -> Vec<NodeId> {
+    let order = Rng::new(plan.seed).fork(streams::MEMBER_ORDER).fork(id.0);
+    let mut members: Vec<_> = (1..=u64::from(plan.nodes)).map(NodeId).collect();
+    members.sort_by_cached_key(|member| order.fork(member.0).draw());
+    members
 }
 
 /// Whether all nodes have a tombstone of the key, and only the reader lacks one of its values. Without the

@@ -5,13 +5,15 @@
 
 mod limits;
 mod outcomes;
+mod peers;
 mod replica;
 mod status;
 mod tokens;
+mod waiting;
 
 use std::collections::BTreeMap;
 
-use quorate_machine::{Effect, Input, InputOf, NodeId, Tag};
+use quorate_machine::{Effect, Input, InputOf, Machine as _, NodeId, Tag};
 use quorate_replication::{
     Dot,
     store::{Command, Event, Record, Store},
@@ -46,9 +48,11 @@ impl Invariant<Cluster> for Contract {
         "each step keeps the contract"
     }
 
-    fn before(&mut self, _: NodeId, input: &InputOf<Store>) {
-        if let Input::Submit { tag, command } = input {
-            self.submitted = Some((*tag, command.clone()));
+    fn before(&mut self, id: NodeId, input: &InputOf<Store>) {
+        match input {
+            Input::Submit { tag, command } => self.submitted = Some((*tag, command.clone())),
+            Input::Receive { from, message } => self.replica_mut(id).on_message(*from, message),
+            Input::Persisted(_) | Input::Wake => {}
         }
     }
 
@@ -76,21 +80,33 @@ impl Invariant<Cluster> for Contract {
             let checked = match effect {
                 Effect::Persist { ticket, record } => {
                     let checked = self.check_record(id, record);
-                    self.replica_mut(id).unsynced.push_back((*ticket, record.clone()));
+                    let replica = self.replica_mut(id);
+                    replica.unsynced.push_back((*ticket, record.clone()));
+                    replica.peers.forget_readable();
                     checked
                 }
                 Effect::Emit(Event::DiskLost) => {
                     require(self.replicas[&id].has_lost_disk, "no disk was lost")
                 }
                 Effect::Emit(event) => self.check_outcome(id, event),
-                Effect::Send { message, .. } => limits::check_message(&self.replicas[&id].config, message),
+                Effect::Send { message, .. } => {
+                    let number = self.step;
+                    let replica = self.replica_mut(id);
+                    replica.peers.on_send(number, message);
+                    limits::check_message(&replica.config, message)
+                }
             };
             checked.map_err(|why| format!("{id} has the effect {effect:?}, but {why}"))?;
         }
 
+        // A message from a lost disk can hold up later ones, which are then completed without a record.
+        if self.replicas.values().any(|replica| replica.has_lost_disk) {
+            self.replica_mut(id).peers.forget_readable();
+        }
+
         let replica = &self.replicas[&id];
         for request in replica.requests.values() {
-            let checked = request.check_waiting(replica, step.kind);
+            let checked = request.check_waiting(replica, step.kind, store.deadline());
             checked.map_err(|why| format!("{id} holds {:?}, but {why}", request.command))?;
         }
 

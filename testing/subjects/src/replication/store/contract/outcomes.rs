@@ -6,7 +6,6 @@ use quorate_replication::{
     Dot, Seen,
     store::{Command, Copies, Event, Refusal},
 };
-use quorate_sim::StepKind;
 
 use super::{
     Checked, Contract,
@@ -21,15 +20,15 @@ pub(super) struct Request {
     pub(super) command: Command,
     pub(super) token: Token,
     /// The number of nodes that its consistency level asks for.
-    quorum: usize,
+    pub(super) quorum: usize,
     /// The step in which it was submitted.
-    began: u64,
-    deadline: Time,
-    refusal_at_submission: Option<Refusal>,
+    pub(super) began: u64,
+    pub(super) deadline: Time,
+    pub(super) refusal_at_submission: Option<Refusal>,
     /// The writes that may be its own. A record has no tag, so it can match several deletions.
-    dots: Vec<Dot>,
+    pub(super) dots: Vec<Dot>,
     /// Whether a record has matched this command alone.
-    is_recorded: bool,
+    pub(super) is_recorded: bool,
 }
 
 impl Request {
@@ -54,29 +53,13 @@ impl Request {
         }
     }
 
-    const fn is_read(&self) -> bool {
+    pub(super) const fn is_read(&self) -> bool {
         matches!(self.command, Command::Get { .. })
     }
 
-    fn writes(&self, key: &Bytes, value: Option<&Bytes>) -> bool {
+    pub(super) fn writes(&self, key: &Bytes, value: Option<&Bytes>) -> bool {
         let Command::Put { key: own_key, value: own_value, .. } = &self.command else { return false };
         own_key == key && own_value.as_ref() == value
-    }
-
-    /// Checks that the command has a reason to be open after a step. At `One`, no other node is such a reason.
-    pub(super) fn check_waiting(&self, replica: &Replica, step: StepKind) -> Checked {
-        require(self.refusal_at_submission.is_none(), "it exceeds a limit")?;
-        if self.deadline <= replica.now {
-            return require(step != StepKind::Wake, "it has timed out");
-        }
-
-        let durable = &replica.state().writes;
-        if self.quorum > 1 || !durable.includes(&self.token.writes) {
-            return Ok(());
-        }
-
-        let awaits_sync = replica.origin.is_none() || self.dots.iter().any(|dot| !durable.contains(*dot));
-        require(!self.is_read() && awaits_sync, "it has nothing to wait for")
     }
 }
 
@@ -189,8 +172,8 @@ impl Contract {
     fn check_refusal(&self, replica: &Replica, request: &Request, refusal: Refusal) -> Checked {
         let is_due = match refusal {
             Refusal::NoAnswer => request.deadline <= replica.now,
-            // Admission control has held the write back.
-            Refusal::Busy => !request.is_read() && request.quorum > 1 && request.began < self.step,
+            // The command has got a slot, and all writes of this cluster fit into the smallest window.
+            Refusal::Busy => false,
             _ => replica.refusal_of_write(request) == Some(refusal),
         };
         require(is_due, "that reason is not true")?;

@@ -9,7 +9,7 @@ use quorate_replication::{
     store::{Config, Image, Record, Store, Version},
 };
 
-use super::outcomes::Request;
+use super::{outcomes::Request, peers::Peers};
 use crate::replication::store::{KEYS, name};
 
 /// A version vector that shares no code with [`Clock`].
@@ -17,6 +17,12 @@ use crate::replication::store::{KEYS, name};
 pub(super) struct Writes(pub(super) BTreeMap<Origin, u64>);
 
 impl Writes {
+    pub(super) fn of(clock: &Clock) -> Self {
+        let mut writes = Self::default();
+        writes.merge(clock);
+        writes
+    }
+
     fn count(&self, origin: Origin) -> u64 {
         self.0.get(&origin).copied().unwrap_or(0)
     }
@@ -73,6 +79,7 @@ pub(super) struct Replica {
     pub(super) has_lost_disk: bool,
     pub(super) unsynced: VecDeque<(Option<Ticket>, Record)>,
     pub(super) requests: BTreeMap<Tag, Request>,
+    pub(super) peers: Peers,
     image: Image,
     /// From the oldest to the current one, including those of lost disks.
     states: Vec<State>,
@@ -88,6 +95,7 @@ impl Replica {
             has_lost_disk: false,
             unsynced: VecDeque::new(),
             requests: BTreeMap::new(),
+            peers: Peers::default(),
             image: Image::default(),
             states: Vec::new(),
         }
@@ -130,10 +138,9 @@ impl Replica {
         self.now = Time::ZERO;
         self.unsynced.clear();
         self.requests.clear();
+        self.peers = Peers::default();
 
-        let mut writes = Writes::default();
-        writes.merge(on_disk);
-        self.enter(step, writes, store.status().vouches);
+        self.enter(step, Writes::of(on_disk), store.status().vouches);
     }
 
     pub(super) fn sync(&mut self, step: u64, store: &Store, upto: Ticket) {

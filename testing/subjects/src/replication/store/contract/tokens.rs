@@ -39,16 +39,19 @@ impl Token {
         require(next.writes.includes(&self.writes), "the token lacks what the client had seen")?;
         require(next.writes == state.writes, "the token is not the state that decided the response")?;
 
+        let mut kept = 0;
+        let mut has_dropped = false;
         for version in state.keys.keys().flat_map(|key| state.values(key)) {
             let is_shown = shown.contains(&version.dot);
             let is_earlier = self.read.contains(&version.dot);
             if next.read.contains(&version.dot) {
                 require(is_shown || is_earlier, "the token has a value that its client has not seen")?;
+                kept += usize::from(!is_shown);
             } else {
                 require(!is_shown, "the token lacks a value of the response")?;
-                require(!is_earlier || self.read.len() > EARLIER_MAX, "the token lacks an earlier value")?;
+                has_dropped |= is_earlier;
             }
         }
-        Ok(())
+        require(!has_dropped || kept == EARLIER_MAX, "the token lacks an earlier value")
     }
 }
