@@ -296,3 +296,38 @@ pub(crate) fn a_write_is_issued_once_a_new_origin_is_durable() {
     lab.work(2 * SECOND);
     assert!(has_succeeded(&lab, write));
 }
+
+/// The write leaves the queue of the window to read its key, and the next one takes its place in the window.
+#[test]
+pub(crate) fn a_held_write_is_not_rejected_for_siblings_while_its_window_is_full_again() {
+    let mut lab = Lab::with(2, |config| {
+        config.value_bytes_max = 16 << 20;
+        config.siblings_max = 1;
+    });
+    let large = |key: &'static str, bytes| {
+        let value = Some(vec![0; bytes].into());
+        Command::Put { key: key.into(), value, copies: Copies::All, seen: nobody() }
+    };
+    let first = lab.submit(1, large("first", 4 << 20));
+    let held = lab.submit(1, put("key", Some("new"), Copies::All, &nobody()));
+    let second = lab.submit(1, large("second", 16 << 20));
+    let sibling = lab.put(1, "key", "old", &nobody());
+
+    // Node 2 acknowledges the first write and the sibling. The second write is issued, but not yet durable.
+    lab.delay_disk(1, SECOND);
+    lab.deliver_among(&[1, 2]);
+    assert!(has_succeeded(&lab, first));
+    assert_eq!(lab.unsynced(1).count(), 1);
+
+    // Node 2 responds to the read of the held write, but the second write does not reach it.
+    lab.work(Duration::from_millis(100));
+    probe(&mut lab, 2);
+    lab.delay_disk(1, Duration::ZERO);
+    assert_eq!(lab.outcome(second), None);
+    assert_eq!(lab.outcome(held), None);
+
+    lab.delete(1, "key", &sibling);
+    lab.deliver_among(&[1, 2]);
+    assert!(has_succeeded(&lab, held));
+    assert_eq!(lab.values(1, "key"), ["new"]);
+}

@@ -94,6 +94,7 @@ fn run(seed: u64) {
         let expected = expected.get(key).cloned().unwrap_or_default();
         assert_eq!(values, expected, "seed {seed}: key {key} on node {id}");
     }
+    lab.assert_all_serve(&[1, 2, 3, 4], seed);
 }
 
 #[test]

@@ -158,6 +158,31 @@ impl Lab {
         self.deliver_among(ids);
     }
 
+    /// Checks that these members have recovered: each counts for reads, has no open command and no tombstone,
+    /// and serves at each level.
+    pub(crate) fn assert_all_serve(&mut self, members: &[u64], seed: u64) {
+        for id in members {
+            let status = self.status(*id);
+            let is_at_rest = status.vouches && status.requests == 0 && status.deleted == 0;
+            assert!(is_at_rest, "seed {seed}: node {id} of {members:?} has {status:?}");
+        }
+
+        let mut token = nobody();
+        for id in members {
+            for copies in [Copies::One, Copies::Majority, Copies::All] {
+                let write = self.run(*id, put("last", Some("v"), copies, &token), members);
+                let Event::Stored { seen: written, .. } = write else {
+                    panic!("seed {seed}: a write on node {id} ends with {write:?}")
+                };
+
+                let read = self.run(*id, get("last", copies, &written), members);
+                let is_served = matches!(&read, Event::Got { values, .. } if values[..] == ["v"]);
+                assert!(is_served, "seed {seed}: a read on node {id} ends with {read:?}");
+                token = written;
+            }
+        }
+    }
+
     /// Whether this node starts from another one's disk.
     pub(crate) fn accepts(&self, id: u64, image: Image) -> Result<(), RecoverError> {
         Store::recover(self.configs[&id].clone(), image, 0, Time::ZERO).map(drop)

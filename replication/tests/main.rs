@@ -2,11 +2,13 @@
 #![allow(clippy::panic, reason = "the message says why the test failed")]
 #![allow(clippy::wildcard_enum_match_arm, reason = "tests ignore what they are not about")]
 
+mod admission;
 mod aimed;
 mod backlog;
 mod backups;
 mod bad_node;
 mod baseline;
+mod bursts;
 mod clusters;
 mod config;
 #[allow(unreachable_pub, reason = "the tests of the mutants call these as well")]
@@ -23,6 +25,7 @@ mod levels;
 #[allow(unreachable_pub, reason = "the tests of the mutants call these as well")]
 mod limits;
 mod links;
+mod long_sessions;
 #[allow(unreachable_pub, reason = "the tests of the mutants call these as well")]
 mod lost_states;
 #[allow(unreachable_pub, reason = "the tests of the mutants call these as well")]

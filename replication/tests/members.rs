@@ -140,6 +140,11 @@ pub(crate) fn reads_of_majorities_find_all_writes_while_members_change() {
                 _ => ask(&mut lab, &mut rng, &members, &mut expected),
             }
         }
+
+        for _ in 0..5 {
+            lab.meet(&members);
+        }
+        lab.assert_all_serve(&members, seed);
     }
     assert!(!depth::requires_coverage() || changes > 200, "only {changes} changes");
 }

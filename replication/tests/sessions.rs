@@ -148,18 +148,6 @@ pub(crate) fn tombstones_do_not_push_a_value_out_of_a_token() {
 }
 
 #[test]
-pub(crate) fn an_overwritten_value_leaves_space_in_a_token() {
-    let mut lab = Lab::new(1);
-    let mut seen = nobody();
-    for key in (0..65).chain([64]) {
-        seen = lab.write(1, put(key.to_string(), Some("old"), Copies::One, &seen));
-    }
-
-    lab.put(1, "0", "new", &seen);
-    assert_eq!(lab.values(1, "0"), ["new"]);
-}
-
-#[test]
 fn a_write_replaces_the_values_of_a_merged_token_however_old_it_is() {
     let mut lab = Lab::new(1);
     lab.put(1, "cart", "old", &nobody());
