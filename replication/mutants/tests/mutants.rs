@@ -9,9 +9,11 @@ mod hunt;
 
 #[path = "../../tests"]
 mod tests {
+    pub(crate) mod admission;
     pub(crate) mod aimed;
     pub(crate) mod backlog;
     pub(crate) mod bad_node;
+    pub(crate) mod bursts;
     pub(crate) mod deletions;
     pub(crate) mod disks;
     pub(crate) mod flow;
@@ -20,6 +22,7 @@ mod tests {
     pub(crate) mod lab;
     pub(crate) mod limits;
     pub(crate) mod links;
+    pub(crate) mod long_sessions;
     pub(crate) mod lost_states;
     pub(crate) mod members;
     pub(crate) mod scenarios;
@@ -46,6 +49,7 @@ const SIMULATIONS: &[hunt::Simulation] = &[
     ("durability", 1_000, plan, |mutant| Seeded::in_plans(mutant, CLUSTER).by("what is sent is durable")),
     ("values", 1_000, plan, |mutant| Seeded::in_plans(mutant, CLUSTER).by("the values match the clock")),
     ("aimed", 200, aimed::plan, |mutant| Seeded::in_plans(mutant, CLUSTER).by(CONTRACT)),
+    ("bursts", 300, bursts::plan, |mutant| Seeded::in_plans(mutant, CLUSTER).by(CONTRACT)),
     ("mixed", 1_500, plan, |mutant| Seeded::in_plans(mutant, Cluster { copies: Copies::One }).by(CONTRACT)),
 ];
 
