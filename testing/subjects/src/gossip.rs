@@ -25,7 +25,7 @@ use quorate_sim::{
 pub use self::driver::Driven;
 use self::{
     bridged::{FewFalsePositives, is_bridged},
-    invariants::{Agreement, Broadcasts, Events, MatchesModel, MessageSize, NoFalsePositives},
+    invariants::{Agreement, Broadcasts, Events, MatchesModel, NoFalsePositives},
     keys::Keys,
     steady::{Detected, Steady, Traffic},
 };
@@ -100,7 +100,6 @@ impl Subject for Group {
             Box::new(Events::default()),
             Box::new(Broadcasts::default()),
             Box::new(Keys::default()),
-            Box::new(MessageSize),
             Box::new(NoFalsePositives),
             Box::new(FewFalsePositives::default()),
             Box::new(Traffic::default()),

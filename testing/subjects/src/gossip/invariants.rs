@@ -7,10 +7,7 @@ use quorate_gossip::{Body, Event, Gossip, Refusal, Why};
 use quorate_machine::{Effect, InputOf, NodeId, Tag};
 use quorate_sim::{Invariant, Marks, NetworkPlan, Plan, Step, StepKind, Subject, View};
 
-use super::{
-    Driven, Group, SMALL_MESSAGE_BYTES_MAX, address, bridged::has_bridge, forgets_soon, message_bytes_max,
-    model::Model, seed_nodes,
-};
+use super::{Driven, Group, address, bridged::has_bridge, forgets_soon, model::Model, seed_nodes};
 use crate::observe::events;
 
 /// Each step of each process agrees with its [`Model`]. So the other invariants may rely on a process's queries.
@@ -162,30 +159,6 @@ impl Broadcasts {
 fn members<'a>(view: &View<'a, Group>) -> impl Iterator<Item = (NodeId, &'a Gossip)> + use<'a> {
     let running = view.nodes().iter().filter_map(|node| Some((node.id(), node.machine()?.gossip())));
     running.filter(|(_, gossip)| gossip.summary().is_member)
-}
-
-/// No encoded message exceeds the limit.
-#[derive(Debug)]
-pub(super) struct MessageSize;
-
-impl Invariant<Group> for MessageSize {
-    fn name(&self) -> &'static str {
-        "messages fit"
-    }
-
-    fn after(&mut self, view: &View<'_, Group>, step: &Step<'_, Group>) -> Result<(), String> {
-        for effect in step.effects {
-            let Effect::Send { message, .. } = effect else { continue };
-            // The bound is quicker to compute than the encoding, and most messages are far below any limit.
-            if message.bytes_bound() > SMALL_MESSAGE_BYTES_MAX {
-                let bytes = postcard::to_allocvec(message).map_err(|error| error.to_string())?.len();
-                if bytes > message_bytes_max(view.plan()) {
-                    return Err(format!("{} sends {bytes} bytes: {message:?}", step.node));
-                }
-            }
-        }
-        Ok(())
-    }
 }
 
 /// In a healthy group, no node is considered down.

@@ -21,6 +21,9 @@ mod keys;
 mod members;
 mod presence;
 mod probes;
+mod reconnects;
+mod rivals;
+mod window;
 
 use core::time::Duration;
 
@@ -29,7 +32,7 @@ use quorate_machine::{Clock, Effect, Input, InputOf, NodeId, Tag, Time};
 
 use self::{
     broadcasts::Broadcasts, fetches::Fetches, keys::Keys, members::Members, presence::Presence,
-    probes::Probes,
+    probes::Probes, reconnects::Reconnects, rivals::Rivals,
 };
 use super::options;
 
@@ -47,8 +50,10 @@ struct Step<'a> {
 }
 
 impl<'a> Step<'a> {
-    const fn received(&self) -> Option<&'a Message> {
-        if let Input::Receive { message, .. } = self.input { Some(message) } else { None }
+    /// The message, unless it names another sender than the transport does.
+    fn received(&self) -> Option<&'a Message> {
+        let Input::Receive { from, message } = self.input else { return None };
+        (message.sender.node == *from).then_some(message)
     }
 
     const fn is_wake(&self) -> bool {
@@ -75,6 +80,8 @@ pub(super) struct Model {
     config: Config,
     clock: Clock,
     presence: Presence,
+    rivals: Rivals,
+    reconnects: Reconnects,
     members: Members,
     probes: Probes,
     keys: Keys,
@@ -93,11 +100,13 @@ impl Model {
         Self {
             clock: Clock::starting(now),
             presence: Presence::new(config.clone(), life),
+            rivals: Rivals::new(config.id, life),
+            reconnects: Reconnects::new(&config),
             members: Members::new(config.clone(), suspicion_min),
             probes: Probes::new(config.probe_every),
             keys: Keys::new(&config, tombstone_ttl),
             fetches: Fetches::new(config.probe_timeout),
-            broadcasts: Broadcasts::new(config.id, life),
+            broadcasts: Broadcasts::new(&config, life),
             config,
         }
     }
@@ -126,6 +135,10 @@ impl Model {
             self.members.on_step(step, self.probes.verified(step), summary.gone)?;
             self.probes.on_step(step, &mut self.members)?;
             self.members.check_sent(step)?;
+            self.check_sizes(step)?;
+            if self.presence.accepts_commands() {
+                self.rivals.on_step(step, &self.members)?;
+            }
             self.presence.on_step(step, &self.members, summary.version)?;
             self.keys.on_step(step, &self.members)?;
             self.broadcasts.on_step(step, &self.members)?;
@@ -133,6 +146,7 @@ impl Model {
         }
         if !self.presence.has_stopped() {
             self.fetches.on_step(step, &self.members)?;
+            self.reconnects.on_step(step, &self.members)?;
         }
 
         ensure!(summary.id == self.config.id, "its summary has the id {}", summary.id);
@@ -145,6 +159,9 @@ impl Model {
     fn on_command(&mut self, step: &Step<'_>) -> Result<Option<Tag>, String> {
         let Input::Submit { tag, command } = step.input else { return Ok(None) };
         let outcomes: Vec<_> = step.events().filter(|event| event.tag() == Some(*tag)).collect();
+        if matches!(command, Command::Tell(_)) {
+            self.broadcasts.detect_stall(step.now);
+        }
 
         if let [Event::Refused { command: returned, refusal, .. }] = outcomes[..] {
             ensure!(returned == command, "a rejection returns another command");
@@ -160,10 +177,13 @@ impl Model {
             "it accepts more than a message holds"
         );
         match command {
-            Command::Join(_) => {}
+            Command::Join(addresses) => self.reconnects.join(step, addresses)?,
             Command::Set { key, value } => self.keys.write(step.now, key, value.as_ref())?,
-            Command::Tell(message) => self.broadcasts.begin(*tag, message, &self.members)?,
-            Command::Leave => self.presence.begin_leave(step.now, *tag, &self.members),
+            Command::Tell(message) => self.broadcasts.begin(step.now, *tag, message, &self.members)?,
+            Command::Leave => {
+                self.presence.begin_leave(step.now, *tag, &self.members);
+                self.reconnects.check_leave(step, &self.members)?;
+            }
         }
 
         if matches!(command, Command::Tell(_) | Command::Leave) {
@@ -183,7 +203,7 @@ impl Model {
             (Command::Set { key, value: Some(value) }, Refusal::Full) => {
                 self.keys.may_be_full(now, key, value)
             }
-            (Command::Tell(_), Refusal::Busy) => self.broadcasts.may_be_busy(),
+            (Command::Tell(_), Refusal::Busy) => self.broadcasts.is_busy(),
             (_, Refusal::Addresses) => has_invalid_addresses(command),
             (_, Refusal::TooLarge { bytes, max }) => {
                 let needed = HEADER_BYTES_MAX + self.config.address.len() + payload_bytes(command);
@@ -193,6 +213,25 @@ impl Model {
         }
     }
 
+    /// No encoded message exceeds the limit, unless it relays the broadcast of a node with a shorter address.
+    fn check_sizes(&self, step: &Step<'_>) -> Check {
+        for (_, message) in step.sent() {
+            // The bound is quicker to compute than the encoding, and most messages are far below the limit.
+            if message.bytes_bound() <= self.config.message_bytes_max / 2 {
+                continue;
+            }
+
+            let mut max = self.config.message_bytes_max;
+            if let Body::Tell { errand, .. } = message.body {
+                let origin = self.members.row(errand.origin).unwrap_or(&message.sender);
+                max += message.sender.address.len().saturating_sub(origin.address.len());
+            }
+            let bytes = postcard::to_allocvec(message).map_err(|error| error.to_string())?.len();
+            ensure!(bytes <= max, "it sends {bytes} bytes");
+        }
+        Ok(())
+    }
+
     /// Each `Tell` and `Leave` completes once, at the latest when the process stops.
     fn check_later_outcomes(&mut self, step: &Step<'_>, answered: Option<Tag>) -> Check {
         for event in step.events().filter(|event| event.tag().is_some() && event.tag() != answered) {
@@ -200,7 +239,7 @@ impl Model {
             if self.presence.leave_tag() == Some(tag) {
                 self.presence.end_leave(step.now, &self.members)?;
             } else {
-                self.broadcasts.end(tag, self.presence.has_stopped(), &self.members)?;
+                self.broadcasts.end(step.now, tag, self.presence.has_stopped(), &self.members)?;
             }
         }
 

@@ -4,14 +4,16 @@ use core::ops::RangeInclusive;
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
-use quorate_gossip::{Body, Errand, Event};
-use quorate_machine::{NodeId, Tag};
+use quorate_gossip::{Body, Config, Errand, Event};
+use quorate_machine::{NodeId, Tag, Time};
 
-use super::{Check, Members, Step};
+use super::{
+    Check, Members, Step,
+    window::{WINDOW, Window},
+};
 
-/// This many broadcasts may always be in flight, and may overtake an earlier one.
-const WINDOW: u64 = 64;
-const IN_FLIGHT_MAX: usize = 1_024;
+/// A process with this many ranges in flight may ignore further ones.
+const RELAYED_MAX: usize = 4_096;
 /// Of how many processes with one id a member deduplicates the broadcasts.
 const PROCESSES_MAX: usize = 2;
 
@@ -25,6 +27,10 @@ const fn position(id: NodeId) -> u64 {
 /// The same broadcast for all members.
 const fn whole(errand: Errand) -> Errand {
     Errand { first: 0, last: u64::MAX, ..errand }
+}
+
+fn is_origin_up(errand: Errand, members: &Members) -> bool {
+    members.live(errand.origin).is_some_and(|row| row.version.life == errand.life)
 }
 
 #[derive(Clone, Debug, Default)]
@@ -41,6 +47,7 @@ pub(super) struct Broadcasts {
     /// The latest broadcast of this process.
     latest: Errand,
     open: BTreeMap<Tag, Errand>,
+    window: Window,
     /// All broadcasts that the process has seen, by their [`whole`] range.
     seen: BTreeMap<Errand, Broadcast>,
     /// The ranges that it was asked to serve, each with [`Members::admissions`] at the first request.
@@ -52,10 +59,11 @@ pub(super) struct Broadcasts {
 }
 
 impl Broadcasts {
-    pub(super) const fn new(origin: NodeId, life: u32) -> Self {
+    pub(super) fn new(config: &Config, life: u32) -> Self {
         Self {
-            latest: Errand { origin, life, number: 0, first: 0, last: u64::MAX },
+            latest: Errand { origin: config.id, life, number: 0, first: 0, last: u64::MAX },
             open: BTreeMap::new(),
+            window: Window::new(config.probe_every),
             seen: BTreeMap::new(),
             requested: BTreeMap::new(),
             requesters: BTreeMap::new(),
@@ -67,14 +75,18 @@ impl Broadcasts {
         self.open.is_empty()
     }
 
-    pub(super) fn may_be_busy(&self) -> bool {
-        self.open.values().any(|open| open.number + WINDOW <= self.latest.number + 1)
+    pub(super) fn detect_stall(&mut self, now: Time) {
+        self.window.detect_stall(now);
+    }
+
+    pub(super) fn is_busy(&self) -> bool {
+        self.window.is_full()
     }
 
     /// Applies an accepted command.
-    pub(super) fn begin(&mut self, tag: Tag, message: &Bytes, members: &Members) -> Check {
-        ensure!(self.open.len() < IN_FLIGHT_MAX, "too many broadcasts are in flight");
-        self.latest.number += 1;
+    pub(super) fn begin(&mut self, now: Time, tag: Tag, message: &Bytes, members: &Members) -> Check {
+        ensure!(!self.is_busy(), "too many broadcasts are in flight");
+        self.latest.number = self.window.begin(now);
         self.open.insert(tag, self.latest);
         self.seen
             .insert(self.latest, Broadcast { message: message.clone(), is_settled: true, acked: Vec::new() });
@@ -83,8 +95,9 @@ impl Broadcasts {
     }
 
     /// Checks the completion of a command. A process that has stopped abandons its broadcasts.
-    pub(super) fn end(&mut self, tag: Tag, has_stopped: bool, members: &Members) -> Check {
+    pub(super) fn end(&mut self, now: Time, tag: Tag, has_stopped: bool, members: &Members) -> Check {
         let Some(errand) = self.open.remove(&tag) else { return Err(format!("{tag:?} is no open command")) };
+        self.window.end(now, errand.number);
         if has_stopped { Ok(()) } else { self.check_ack(errand, members) }
     }
 
@@ -95,7 +108,10 @@ impl Broadcasts {
 
         let body = step.received().map(|message| &message.body);
         match body {
-            Some(Body::Tell { errand, message }) => {
+            Some(Body::Tell { errand, message }) if errand.first <= errand.last => {
+                let is_reported =
+                    step.events().any(|event| matches!(event, Event::Told { .. } | Event::Replaced { .. }));
+                ensure!(is_reported || !self.is_due(step, *errand, members), "it ignores a new broadcast");
                 self.on_request(*errand, message, members);
                 if let Some(sender) = step.received().and_then(|received| members.row(received.sender.node)) {
                     self.requesters.insert(*errand, sender.node);
@@ -137,6 +153,20 @@ impl Broadcasts {
         Ok(())
     }
 
+    /// Whether the process must deliver a broadcast that it has just received.
+    fn is_due(&self, step: &Step<'_>, errand: Errand, members: &Members) -> bool {
+        let knows_sender = step.received().is_some_and(|message| members.row(message.sender.node).is_some());
+        let may_be_in_flight = self.requested.contains_key(&errand) || self.requested.len() >= RELAYED_MAX;
+        if !knows_sender || !is_origin_up(errand, members) || may_be_in_flight {
+            return false;
+        }
+
+        let processes = self.delivered.get(&errand.origin);
+        let Some(numbers) = processes.and_then(|processes| processes.get(&errand.life)) else { return true };
+        let is_too_old = numbers.last().is_some_and(|newest| *newest > errand.number + WINDOW);
+        !is_too_old && !numbers.contains(&errand.number)
+    }
+
     fn on_request(&mut self, errand: Errand, message: &Bytes, members: &Members) {
         self.requested.entry(errand).or_insert(members.admissions());
 
@@ -148,8 +178,7 @@ impl Broadcasts {
     }
 
     fn on_delivery(&mut self, errand: Errand, members: &Members) -> Check {
-        let is_up = members.live(errand.origin).is_some_and(|row| row.version.life == errand.life);
-        ensure!(is_up, "it delivers a broadcast of a process that is not up");
+        ensure!(is_origin_up(errand, members), "it delivers a broadcast of a process that is not up");
 
         let processes = self.delivered.entry(errand.origin).or_default();
         let is_new = processes.entry(errand.life).or_default().insert(errand.number);

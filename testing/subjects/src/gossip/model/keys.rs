@@ -11,8 +11,17 @@ use super::{Check, Members, Step};
 
 /// The most bytes that an entry takes besides its key and value, with the versions that tests reach.
 const ENTRY_OVERHEAD_MAX: usize = 10;
+/// The fewest such bytes: the version, the length of the key, and whether there is a value.
+const ENTRY_OVERHEAD_MIN: usize = 3;
 
 type Values = BTreeMap<Bytes, Bytes>;
+
+/// A repeated deletion renews a tombstone, unless that has already expired.
+#[derive(Clone, Debug)]
+struct Tombstone {
+    first_deleted_at: Time,
+    last_deleted_at: Time,
+}
 
 #[derive(Clone, Debug)]
 pub(super) struct Keys {
@@ -20,8 +29,7 @@ pub(super) struct Keys {
     bytes_max: usize,
     tombstone_ttl: Option<Duration>,
     own: Values,
-    /// When each key was last deleted.
-    tombstones: BTreeMap<Bytes, Time>,
+    tombstones: BTreeMap<Bytes, Tombstone>,
     others: BTreeMap<NodeId, Values>,
 }
 
@@ -52,12 +60,16 @@ impl Keys {
         values.insert(key.clone(), value.clone());
 
         let mut total = bytes(&values, ENTRY_OVERHEAD_MAX);
-        for (deleted, at) in &self.tombstones {
-            if deleted != key && self.tombstone_ttl.is_none_or(|ttl| now.since(*at) < ttl) {
+        for (deleted, tombstone) in &self.tombstones {
+            if deleted != key && self.is_within_ttl(now, tombstone.last_deleted_at) {
                 total += deleted.len() + ENTRY_OVERHEAD_MAX;
             }
         }
         total > self.bytes_max
+    }
+
+    fn is_within_ttl(&self, now: Time, deleted_at: Time) -> bool {
+        self.tombstone_ttl.is_none_or(|ttl| now.since(deleted_at) < ttl)
     }
 
     /// Applies an accepted command.
@@ -67,12 +79,15 @@ impl Keys {
             self.own.insert(key.clone(), value.clone());
         } else if self.own.contains_key(key) || self.tombstones.contains_key(key) {
             self.own.remove(key);
-            self.tombstones.insert(key.clone(), now);
+            let new = Tombstone { first_deleted_at: now, last_deleted_at: now };
+            self.tombstones.entry(key.clone()).or_insert(new).last_deleted_at = now;
         }
 
-        let mut total = bytes(&self.own, 0);
-        if self.tombstone_ttl.is_none() {
-            total += self.tombstones.keys().map(Bytes::len).sum::<usize>();
+        let mut total = bytes(&self.own, ENTRY_OVERHEAD_MIN);
+        for (deleted, tombstone) in &self.tombstones {
+            if self.is_within_ttl(now, tombstone.first_deleted_at) {
+                total += deleted.len() + ENTRY_OVERHEAD_MIN;
+            }
         }
         ensure!(total <= self.bytes_max, "it publishes {total} bytes");
         Ok(())

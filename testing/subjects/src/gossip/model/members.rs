@@ -3,6 +3,7 @@
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
+use bytes::Bytes;
 use quorate_gossip::{Body, Claim, Config, Event, Gossip, Member, Status, Summary, Why};
 use quorate_machine::{NodeId, Time};
 
@@ -51,6 +52,8 @@ pub(super) struct Members {
     suspicion_min: Duration,
     live: BTreeMap<NodeId, Live>,
     departed: BTreeMap<NodeId, Departed>,
+    /// The addresses of the dead nodes that it has forgotten, or knows only from the tables of others.
+    unlisted_dead: BTreeSet<Bytes>,
     admissions: u64,
     suspects: usize,
     has_reported_full: bool,
@@ -64,6 +67,11 @@ pub(super) struct Members {
 
 fn member(claim: &Claim) -> Member {
     Member { id: claim.node, address: claim.address.clone(), life: claim.version.life }
+}
+
+/// The highest 64 ids are reserved, and no process reaches such a version.
+const fn is_valid(claim: &Claim) -> bool {
+    claim.node.0 <= u64::MAX - 64 && claim.version.number < 1 << 60 && claim.address.len() <= 260
 }
 
 fn is_same_process(one: &Claim, other: &Claim) -> bool {
@@ -83,6 +91,7 @@ impl Members {
             suspicion_min,
             live: BTreeMap::new(),
             departed: BTreeMap::new(),
+            unlisted_dead: BTreeSet::new(),
             admissions: 0,
             suspects: 0,
             has_reported_full: false,
@@ -106,6 +115,12 @@ impl Members {
     /// The claim about a live or departed node.
     pub(super) fn row(&self, id: NodeId) -> Option<&Claim> {
         self.live(id).or_else(|| Some(&self.departed.get(&id)?.claim))
+    }
+
+    /// The addresses of the dead nodes, which may only be behind a partition.
+    pub(super) fn lost_addresses(&self) -> impl Iterator<Item = &Bytes> {
+        let dead = self.departed.values().filter(|departed| departed.claim.status == Status::Down);
+        self.unlisted_dead.iter().chain(dead.map(|departed| &departed.claim.address))
     }
 
     pub(super) fn count(&self) -> usize {
@@ -186,14 +201,20 @@ impl Members {
     }
 
     fn apply(&mut self, now: Time, claim: &Claim, source: Source, events: &mut Events<'_>) -> Check {
+        if !is_valid(claim) {
+            return Ok(());
+        }
+
         if let Some(row) = self.row(claim.node) {
             if (claim.version, claim.status) <= (row.version, row.status) {
                 self.note_suspicion(claim);
                 return Ok(());
             }
-        } else if !claim.status.is_live() && (source == Source::Table || claim.address == self.config.address)
-        {
+        } else if !claim.status.is_live() && source == Source::Table {
+            self.keep_address(claim);
             return Ok(()); // such departures would otherwise circulate forever
+        } else if !claim.status.is_live() && claim.address == self.config.address {
+            return Ok(()); // the previous owner of its address
         } else if self.live.len() + 1 >= self.config.members_max {
             if !self.has_reported_full {
                 expect(events, &Event::Full)?;
@@ -358,8 +379,15 @@ impl Members {
 
     fn forget(&mut self, id: NodeId) {
         if let Some(departed) = self.departed.remove(&id) {
+            self.keep_address(&departed.claim);
             self.changes.push(departed.claim);
             self.forgotten.push(id);
+        }
+    }
+
+    fn keep_address(&mut self, departure: &Claim) {
+        if departure.status == Status::Down {
+            self.unlisted_dead.insert(departure.address.clone());
         }
     }
 

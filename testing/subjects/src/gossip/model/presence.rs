@@ -1,4 +1,4 @@
-//! What a process says about itself: refutations, its leave, and its replacement by another process.
+//! What a process says about itself: refutations, its leave, and its end.
 
 use std::collections::BTreeSet;
 
@@ -83,7 +83,7 @@ impl Presence {
             ensure!(!self.has_stopped || is_outcome, "it acts after it was replaced");
             match effect {
                 Effect::Send { message, .. } => self.check_own_claim(&message.sender)?,
-                Effect::Emit(Event::Replaced { by }) => self.on_replaced(step, by)?,
+                Effect::Emit(Event::Replaced { .. }) => self.on_replaced()?,
                 _ => {}
             }
         }
@@ -110,14 +110,7 @@ impl Presence {
         Ok(())
     }
 
-    fn on_replaced(&mut self, step: &Step<'_>, by: &[u8]) -> Check {
-        let is_rival = |claim: &Claim| {
-            claim.node == self.config.id && claim.version.life != self.version.life && claim.address == by
-        };
-        let has_rival = step
-            .received()
-            .is_some_and(|message| is_rival(&message.sender) || message.claims.iter().any(is_rival));
-        ensure!(has_rival, "no other process at that address has its id");
+    fn on_replaced(&mut self) -> Check {
         ensure!(self.leave.is_none(), "it is replaced while it leaves, so its leave has no outcome");
         self.has_stopped = true;
         Ok(())
