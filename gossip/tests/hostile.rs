@@ -3,10 +3,12 @@
 #![expect(clippy::wildcard_enum_match_arm, reason = "the searches ignore irrelevant variants")]
 
 mod cluster;
+mod lasting_faults;
 mod mass_join;
 mod network;
 mod one_node;
 mod oracle;
+mod reader;
 mod small_group;
 
 use std::{collections::BTreeSet, panic::catch_unwind};
@@ -41,6 +43,11 @@ pub(crate) fn small_groups_keep_the_invariants() {
 }
 
 #[test]
+pub(crate) fn small_groups_serve_during_lasting_faults() {
+    search(200, lasting_faults::run, lasting_faults::MARKS);
+}
+
+#[test]
 pub(crate) fn broadcasts_reach_all_members_during_a_mass_join() {
     search(21, mass_join::run, &[mass_join::RELAY_LAGS, oracle::BACKLOG]);
 }
@@ -48,6 +55,16 @@ pub(crate) fn broadcasts_reach_all_members_during_a_mass_join() {
 #[test]
 pub(crate) fn one_node_matches_the_model_whatever_its_peers_do() {
     search(1_200, one_node::run, one_node::MARKS);
+}
+
+#[test]
+pub(crate) fn one_node_enforces_its_limits_and_regains_its_capacity() {
+    search(500, one_node::edge_cases::run, one_node::edge_cases::MARKS);
+}
+
+#[test]
+pub(crate) fn one_node_reports_and_serves_the_keys_of_a_publisher() {
+    search(2_000, reader::run, reader::MARKS);
 }
 
 /// In this run, a departed node verifies a candidate, which takes its row. Then its response arrives again.

@@ -4,7 +4,7 @@ use core::time::Duration;
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use quorate_gossip::{Command, Config, Gossip, Lab, Message, NodeId, Time};
+use quorate_gossip::{Body, Command, Config, Gossip, Lab, Message, NodeId, Time};
 use quorate_machine::Rng;
 use quorate_subjects::gossip::Driven;
 
@@ -18,11 +18,14 @@ pub(super) struct Cluster {
     pub(super) marks: Marks,
     state_bytes_max: usize,
     pub(super) tombstone_ttl: Option<Duration>,
+    pub(super) forget_after: Duration,
     /// The messages and their receivers, by their time of arrival.
     in_flight: BTreeMap<Time, Vec<(NodeId, Message)>>,
     /// The oracle of each node's latest process.
     oracles: BTreeMap<NodeId, Oracle>,
     serial: u64,
+    /// When a node has last sent anything but a probe or its acknowledgement.
+    active_at: Time,
 }
 
 impl Cluster {
@@ -31,19 +34,33 @@ impl Cluster {
         let mut lab = Lab::new();
         lab.lose(|_, _, _| true);
 
-        let network = Network::default();
-        let marks = Marks::new();
-        let in_flight = BTreeMap::new();
-        let oracles = BTreeMap::new();
-        Self { rng, lab, network, marks, state_bytes_max, tombstone_ttl, in_flight, oracles, serial: 0 }
+        Self {
+            rng,
+            lab,
+            network: Network::default(),
+            marks: Marks::new(),
+            state_bytes_max,
+            tombstone_ttl,
+            forget_after: Duration::from_secs(24 * 3_600),
+            in_flight: BTreeMap::new(),
+            oracles: BTreeMap::new(),
+            serial: 0,
+            active_at: Time::ZERO,
+        }
     }
 
     pub(super) fn start(&mut self, id: NodeId, contacts: &[NodeId]) {
-        let config = Config { state_bytes_max: self.state_bytes_max, ..Config::new(id, id.0.to_string()) };
+        let mut config = Config::new(id, id.0.to_string());
+        config.state_bytes_max = self.state_bytes_max;
+        config.forget_after = self.forget_after;
         let start = |(), _, now| Driven::checked(config, self.tombstone_ttl, self.rng.draw(), now);
         self.lab.start_with(id, start).expect("valid settings");
 
         self.oracles.insert(id, Oracle::default());
+        self.join(id, contacts);
+    }
+
+    pub(super) fn join(&mut self, id: NodeId, contacts: &[NodeId]) {
         self.submit(id, Command::Join(contacts.iter().map(|contact| contact.0.to_string().into()).collect()));
     }
 
@@ -111,6 +128,9 @@ impl Cluster {
         }
         for (_, to, message) in self.lab.lost() {
             oracle.on_send(&message, &mut self.marks);
+            if !matches!(message.body, Body::Ping(_) | Body::Pong(_)) {
+                self.active_at = self.lab.now();
+            }
             for delay in self.network.delays(to, &message, &mut self.rng) {
                 self.in_flight.entry(self.lab.now() + delay).or_default().push((to, message.clone()));
             }
@@ -135,6 +155,29 @@ impl Cluster {
             assert!(self.lab.now() < end, "{id} has an open command, or wrong members or keys");
             self.run(1_000);
         }
+    }
+
+    /// Runs until the members agree, have no suspects or trouble, and have sent only probes for over `heal_every`.
+    pub(super) fn rest(&mut self) {
+        let end = self.lab.now() + Duration::from_secs(300);
+        while let Some(id) = self.oracles.keys().find(|id| !self.is_at_rest(**id)) {
+            assert!(
+                self.lab.now() < end,
+                "the group does not come to rest: {:?}",
+                self.member(*id).map(Gossip::summary)
+            );
+            self.run(1_000);
+        }
+    }
+
+    fn is_at_rest(&self, id: NodeId) -> bool {
+        let Some(summary) = self.member(id).map(Gossip::summary) else { return true };
+        let is_quiet = self.lab.now().since(self.active_at) > Duration::from_secs(10);
+        // Only a successful probe improves the local health.
+        let is_healthy = summary.trouble == 0 || summary.live == 0;
+        let mut others = self.oracles.keys().filter_map(|other| self.member(*other));
+        let has_same_sum = others.all(|other| other.summary().sum == summary.sum);
+        is_quiet && is_healthy && has_same_sum && summary.suspects == 0 && self.has_converged(id)
     }
 
     fn has_converged(&self, id: NodeId) -> bool {

@@ -18,6 +18,11 @@ pub(super) struct Network {
 }
 
 impl Network {
+    /// Breaks a link in both directions.
+    pub(super) fn cut(&mut self, one: NodeId, other: NodeId) {
+        self.cuts.extend([(one, other), (other, one)]);
+    }
+
     /// The delay of each copy of a message that arrives.
     pub(super) fn delays(&self, to: NodeId, message: &Message, rng: &mut Rng) -> Vec<Duration> {
         let is_broadcast = matches!(message.body, Body::Tell { .. } | Body::Told(_));

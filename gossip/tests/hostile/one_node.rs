@@ -2,6 +2,8 @@
 //! repeated or lost. So a short run has combinations that a real group rarely produces. The reference model is the
 //! only check.
 
+pub(super) mod edge_cases;
+
 use core::time::Duration;
 
 use quorate_gossip::{
@@ -34,6 +36,7 @@ const LARGE_GROUP: u64 = 200;
 
 struct Search {
     rng: Rng,
+    config: Config,
     node: Driven,
     now: Time,
     /// The latest claim of each peer about itself.
@@ -46,17 +49,18 @@ struct Search {
     ranges: Vec<Errand>,
     /// The number of the latest ping whose target was declared dead in the same step.
     ping_to_dead: Option<u64>,
+    /// The messages that the node has sent.
+    sent: Vec<Message>,
     commands: u64,
+    outcomes: u64,
     was_full: bool,
     is_leaving: bool,
     marks: Marks,
 }
 
 pub(super) fn run(seed: u64) -> Marks {
-    let mut search = Search::new(seed);
-    for peer in search.peers.clone() {
-        search.receive(search.message(peer, Body::News));
-    }
+    let mut search = Search::new(seed, Config::new(OWN, "1"));
+    search.introduce_peers();
     for _ in 0..300 {
         search.act();
     }
@@ -74,19 +78,24 @@ pub(super) fn run(seed: u64) -> Marks {
     search.marks
 }
 
-fn up(node: NodeId, version: Version) -> Claim {
-    // Every other restart changes the address.
-    let address = node.0 + u64::from(version.life / 2) * ADDRESS_STRIDE;
-    Claim { node, version, status: Status::Up, by: NodeId(0), keys: 0, address: address.to_string().into() }
+/// An address of at least `width` bytes.
+fn address(number: u64, width: usize) -> Bytes {
+    format!("{number:0width$}").into()
+}
+
+/// The address is as long as that in `config`. Every other restart changes it.
+fn up(config: &Config, node: NodeId, version: Version) -> Claim {
+    let address = address(node.0 + u64::from(version.life / 2) * ADDRESS_STRIDE, config.address.len());
+    Claim { node, version, status: Status::Up, by: NodeId(0), keys: 0, address }
 }
 
 impl Search {
-    fn new(seed: u64) -> Self {
+    fn new(seed: u64, mut config: Config) -> Self {
         let mut rng = Rng::new(seed);
         let size = if seed % 8 == 1 { LARGE_GROUP } else { pick(&mut rng, &[2, 4, 8, 12]) };
-        let peers: Vec<_> = (2..=size).map(|id| up(NodeId(id), Version { number: 1, life: 1 })).collect();
+        let peers: Vec<_> =
+            (2..=size).map(|id| up(&config, NodeId(id), Version { number: 1, life: 1 })).collect();
 
-        let mut config = Config::new(OWN, "1");
         config.state_bytes_max = pick(&mut rng, &[100, 2_000]);
         config.forget_after = Duration::from_secs(pick(&mut rng, &[15, 3_600]));
         if size < LARGE_GROUP {
@@ -95,18 +104,28 @@ impl Search {
         let tombstone_ttl = pick(&mut rng, &[None, Some(Duration::from_secs(1))]);
 
         Self {
-            node: Driven::checked(config, tombstone_ttl, rng.draw(), Time::ZERO).expect("valid settings"),
+            node: Driven::checked(config.clone(), tombstone_ttl, rng.draw(), Time::ZERO)
+                .expect("valid settings"),
             rng,
+            config,
             now: Time::ZERO,
             history: peers.clone(),
             peers,
             responses: Vec::new(),
             ranges: Vec::new(),
             ping_to_dead: None,
+            sent: Vec::new(),
             commands: 0,
+            outcomes: 0,
             was_full: false,
             is_leaving: false,
             marks: Marks::new(),
+        }
+    }
+
+    fn introduce_peers(&mut self) {
+        for peer in self.peers.clone() {
+            self.receive(self.message(peer, Body::News));
         }
     }
 
@@ -139,7 +158,7 @@ impl Search {
             1 | 2 => version.number += 1,
             _ => {}
         }
-        let mut claim = up(node, version);
+        let mut claim = up(&self.config, node, version);
         self.peers.retain(|peer| peer.node != node);
         self.peers.push(claim.clone());
 
@@ -155,7 +174,7 @@ impl Search {
     /// The sender may have restarted at another address since.
     fn late_ping(&mut self) {
         let Claim { node, version, .. } = pick(&mut self.rng, &self.history);
-        self.receive(self.message(up(node, version), Body::Ping(1)));
+        self.receive(self.message(up(&self.config, node, version), Body::Ping(1)));
     }
 
     /// Gossip repeats each suspicion, and also brings the node's own one back to it.
@@ -170,7 +189,8 @@ impl Search {
     fn accuse_node(&mut self) {
         let version = self.node.gossip().summary().version;
         let status = pick(&mut self.rng, &[Status::Suspect, Status::Down]);
-        self.pass_on(Claim { node: OWN, version, status, by: NodeId(2), keys: 0, address: "1".into() });
+        let address = self.config.address.clone();
+        self.pass_on(Claim { node: OWN, version, status, by: NodeId(2), keys: 0, address });
     }
 
     /// Another process with the node's id overtakes its version.
@@ -179,7 +199,7 @@ impl Search {
         if self.is_leaving && summary.is_member {
             self.marks.insert(RIVAL_WHILE_LEAVING);
         }
-        self.pass_on(up(OWN, Version { number: summary.version.number + 100, life: 2 }));
+        self.pass_on(up(&self.config, OWN, Version { number: summary.version.number + 100, life: 2 }));
     }
 
     /// A peer sends a claim, as gossip or as a row of its table.
@@ -228,7 +248,7 @@ impl Search {
             0 if self.is_leaving => Command::Leave,
             0 => {
                 let width = pick(&mut self.rng, &[1, 260, 261]);
-                Command::Join(vec![format!("{:0width$}", 2).into(); pick(&mut self.rng, &[0, 1, 32, 33])])
+                Command::Join(vec![address(2, width); pick(&mut self.rng, &[0, 1, 32, 33])])
             }
             1 => Command::Tell(payload),
             2 | 3 => Command::Set { key, value: None },
@@ -253,7 +273,11 @@ impl Search {
     }
 
     fn wait(&mut self, millis: u64) {
-        let end = self.now + Duration::from_millis(millis);
+        self.run_for(Duration::from_millis(millis));
+    }
+
+    fn run_for(&mut self, duration: Duration) {
+        let end = self.now + duration;
         while let Some(due) = self.node.deadline().filter(|due| *due <= end) {
             self.now = self.now.max(due);
             self.step(Input::Wake);
@@ -292,8 +316,12 @@ impl Search {
                     let peer = NodeId(to.0 % ADDRESS_STRIDE);
                     self.respond(peer, &message.body);
                     self.mark_ping(peer, &message);
+                    self.sent.push(message);
                 }
-                Effect::Emit(event) => self.mark(&event),
+                Effect::Emit(event) => {
+                    self.outcomes += u64::from(event.tag().is_some());
+                    self.mark(&event);
+                }
                 Effect::Persist { .. } => {}
             }
         }

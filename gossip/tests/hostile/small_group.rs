@@ -1,4 +1,5 @@
-//! Three to five nodes write and broadcast under faults. After each round of faults, they must converge.
+//! Three to five nodes write and broadcast under faults. After each round of faults, they must converge. In the
+//! end, they must come to rest, and have all of their capacity again.
 
 use core::time::Duration;
 
@@ -42,7 +43,25 @@ pub(super) fn run(seed: u64) -> Marks {
         cluster.network = Network::default();
         cluster.converge();
     }
+
+    cluster.rest();
+    for id in &ids {
+        if cluster.member(*id).is_some() {
+            use_all_capacity(&mut cluster, *id);
+        }
+    }
+    cluster.converge();
     cluster.marks
+}
+
+/// Exceeds the limits on broadcasts and on keys. The model checks that each rejection is due.
+fn use_all_capacity(cluster: &mut Cluster, id: NodeId) {
+    for _ in 0..65 {
+        cluster.broadcast(id);
+    }
+    for (key, size) in (KEYS..).zip([1_024, 1_024, 1_024, 512, 256, 128, 64, 32, 16, 16]) {
+        set(cluster, id, key, Some(size));
+    }
 }
 
 fn act(cluster: &mut Cluster, id: NodeId, ids: &[NodeId], may_stop: bool) {
