@@ -27,6 +27,7 @@ mod tests {
     pub(crate) mod policies;
     pub(crate) mod saga_overload;
     pub(crate) mod saga_restarts;
+    pub(crate) mod saga_search;
     pub(crate) mod scripts;
     pub(crate) mod stuck;
     pub(crate) mod termination;

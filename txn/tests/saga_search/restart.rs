@@ -1,0 +1,114 @@
+//! Restarts of the node, each of which may deploy changed plans.
+
+use quorate_txn::saga::{
+    End,
+    executor::{Image, RecoverError, Saga},
+};
+
+use super::{
+    NODE, below,
+    design::{Design, Form, StepSpec},
+    marks, one_in, pick,
+    worker::value_in,
+    world::{Process, World},
+};
+
+impl World {
+    /// Crashes the node, and starts it with new settings. If it rejects a changed plan, that change is rolled back.
+    pub(super) fn restart(&mut self) {
+        self.marks.extend(self.process.model.marks());
+        self.wal.crash(&mut self.rng);
+        let image = self.wal.image();
+
+        let mut designs: Vec<_> = self.process.workers.iter().map(|worker| worker.design.clone()).collect();
+        for design in &mut designs {
+            design.draw_settings(&mut self.rng);
+        }
+        self.check_changed_types(&designs, &image);
+        if one_in(&mut self.rng, 2) {
+            if let Some(process) = self.start_with_changed_plan(&designs, &image) {
+                self.process = process;
+                return;
+            }
+        }
+
+        self.process = Process::start(designs, &image, self.now, &mut self.rng).expect("no plan has changed");
+    }
+
+    /// The node must not start if a script cannot decode a value. Instead of a type, this changes the stored bytes.
+    fn check_changed_types(&mut self, designs: &[Design], image: &Image) {
+        let Some(design) = designs.iter().find(|design| design.form == Form::Script) else { return };
+        let mut changed = image.clone();
+        let Some((&number, kept)) = changed.sagas.iter_mut().find(|(_, kept)| kept.plan == design.name)
+        else {
+            return;
+        };
+
+        let mut values = Vec::new();
+        if design.order(&kept.input).is_some() {
+            values.push(&mut kept.input);
+        }
+        for end in &mut kept.steps {
+            match end {
+                End::Done(result) if value_in(result).is_some() => values.push(result),
+                _ => {}
+            }
+        }
+        if values.is_empty() {
+            return;
+        }
+
+        let value = values.swap_remove(below(&mut self.rng, values.len()));
+        let mut bytes = value.to_vec();
+        bytes.resize(pick(&mut self.rng, &[bytes.len() - 1, bytes.len() + 1]), 0);
+        *value = bytes.into();
+
+        let started = Process::start(designs.to_vec(), &changed, self.now, &mut self.rng);
+        let saga = Saga { node: NODE, number };
+        assert_eq!(started.err(), Some(RecoverError::PlanChanged { saga, plan: design.name.to_owned() }));
+        self.marks.insert(marks::TYPE_CHANGED);
+    }
+
+    /// The node must reject the change if it affects an open saga, and only then.
+    fn start_with_changed_plan(&mut self, designs: &[Design], image: &Image) -> Option<Process> {
+        let mut changed = designs.to_vec();
+        let position = below(&mut self.rng, changed.len());
+        let before = &designs[position];
+        let is_removed = one_in(&mut self.rng, 8);
+        if is_removed {
+            changed.remove(position);
+        } else {
+            changed[position].change_steps(&mut self.rng);
+        }
+
+        let affected = image.sagas.iter().find(|(_, kept)| {
+            kept.plan == before.name
+                && (is_removed || !have_same_steps(before, &changed[position], &kept.input))
+        });
+        let started = Process::start(changed, image, self.now, &mut self.rng);
+        let Some((&number, kept)) = affected else {
+            let process = started.expect("the change affects no open saga");
+            if !image.sagas.is_empty() {
+                self.marks.insert(marks::CHANGE_ACCEPTED);
+            }
+            // Clients go on using all plans.
+            return if is_removed { None } else { Some(process) };
+        };
+
+        let saga = Saga { node: NODE, number };
+        assert_eq!(started.err(), Some(RecoverError::PlanChanged { saga, plan: before.name.to_owned() }));
+        self.marks.insert(if kept.steps.is_empty() {
+            marks::CHANGE_BEFORE_RECORD
+        } else {
+            marks::CHANGE_REJECTED
+        });
+        None
+    }
+}
+
+fn have_same_steps(before: &Design, after: &Design, input: &[u8]) -> bool {
+    let Some(after) = after.steps(input) else { return false };
+    let before = before.steps(input).expect("the saga has started");
+    before.len() == after.len()
+        && before.iter().zip(&after).all(|(old, new)| StepSpec::is_same_step(old, new))
+}
