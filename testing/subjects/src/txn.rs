@@ -2,6 +2,7 @@
 
 mod endings;
 mod limits;
+mod operator;
 mod orders;
 mod samples;
 pub mod three_phase;

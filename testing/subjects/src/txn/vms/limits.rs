@@ -102,7 +102,10 @@ impl Invariant<Vms> for LimitsHold {
 
         let Some(process) = self.0.get_mut(&step.node) else { return Ok(()) };
         process.running.advance(step.local);
-        if let Some(Command::Pending { key } | Command::Report { key, .. }) = response(view, step) {
+        let response = response(view, step);
+        if let Some(Command::Pending { key } | Command::Report { key, .. } | Command::Settle { key }) =
+            response
+        {
             process.running.on_response(*key);
         }
 
