@@ -1,19 +1,25 @@
 //! Bank transfers with two-phase commit (2PC). Each node has an account in a database that prepares its
 //! branch of a transaction.
 
+mod account;
+mod refusals;
+
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use quorate_machine::{Effect, NodeId, Rng, Tag, Time};
 use quorate_sim::{
-    Answers, App, Bounds, Fault, Invariant, Marks, NodeSet, Plan, Portrait, Step, StepKind, Subject, Trigger,
-    View, generate,
+    Bounds, Fault, Invariant, Marks, NodeSet, Plan, Portrait, Step, StepKind, Subject, Trigger, View,
+    generate,
 };
 use quorate_txn::commit::{
-    Body, Builder, Command, Commit, Config, Event, Image, Message, Outcome, Record, RecoverError, Txn, Vote,
+    Body, Builder, Command, Commit, Config, Event, Image, Message, Outcome, Record, RecoverError, Refusal,
+    Txn, Vote,
 };
 
+pub use self::account::Account;
+use self::refusals::RefusalsAreDue;
 use crate::observe::{events, image};
 
 /// The initial balance of each account.
@@ -21,6 +27,8 @@ const INITIAL: i64 = 100;
 /// A *share* is a participant's branch of a transaction, here an amount to add to its balance. This special
 /// amount changes something other than the balance.
 const RENAME: i64 = i64::MAX;
+/// Each share has the largest size.
+const SHARE_BYTES_MAX: usize = size_of::<i64>();
 
 /// Nodes with one account each.
 #[derive(Clone, Copy, Debug, Default)]
@@ -40,10 +48,11 @@ impl Subject for Transfers {
             2 => 16,
             _ => 100,
         };
-        Config { vote_timeout, resend_after, open_max, ..Config::new(id) }
+        Config { id, vote_timeout, resend_after, share_bytes_max: SHARE_BYTES_MAX, open_max }
     }
 
-    /// In a third of the plans, each start draws whether the node uses cooperative termination.
+    /// In a third of the plans, each start draws whether the node uses cooperative termination. In the plans with
+    /// careless callers, it also draws whether the node forgets as early as it may.
     fn build_machine(
         &self,
         plan: &Plan,
@@ -53,11 +62,15 @@ impl Subject for Transfers {
         now: Time,
     ) -> Result<Commit, RecoverError> {
         let is_cooperative = plan.seed % 3 > 0 || Rng::new(seed).below(3) == 0;
-        Builder::new(config).cooperative_termination(is_cooperative).start(image, now)
+        let mut node = Builder::new(config).cooperative_termination(is_cooperative).start(image, now)?;
+        if has_careless_callers(plan) && seed % 2 == 0 {
+            node.forget_at_once();
+        }
+        Ok(node)
     }
 
-    fn app(&self, _: NodeId, _: &Plan) -> Account {
-        Account { balance: INITIAL, ..Account::default() }
+    fn app(&self, _: NodeId, plan: &Plan) -> Account {
+        Account::new(INITIAL, has_careless_callers(plan))
     }
 
     /// Moves money between some of the first three nodes. A node whose balance does not change only reads.
@@ -89,6 +102,7 @@ impl Subject for Transfers {
             Box::new(Atomicity::default()),
             Box::new(DurableCommits::default()),
             Box::new(DurableMessages::default()),
+            Box::new(RefusalsAreDue::default()),
         ]
     }
 
@@ -102,6 +116,11 @@ impl Subject for Transfers {
                 Event::Decided { outcome: Outcome::Commit, .. } => marks.hit(COMMITTED),
                 Event::Decided { outcome: Outcome::Abort, .. } => marks.hit(ABORTED),
                 Event::Recovered { promised } if !promised.is_empty() => marks.hit(IN_DOUBT),
+                Event::Refused { refusal: Refusal::Participants, .. } => marks.hit(BAD_PARTICIPANTS),
+                Event::Refused { refusal: Refusal::TooLarge { .. }, .. } => marks.hit(TOO_LARGE),
+                Event::Refused { refusal: Refusal::Busy, .. } => marks.hit(BUSY),
+                Event::Refused { command: Command::Vote { .. }, .. } => marks.hit(VOTE_NOT_ASKED),
+                Event::Refused { command: Command::Done { .. }, .. } => marks.hit(DONE_NOT_ASKED),
                 _ => {}
             }
         }
@@ -196,6 +215,11 @@ const OUTLIVED: &str = "a promise was kept when all others had forgotten it";
 const READS_AGAIN: &str = "a request came again after a vote to read only";
 const COOPERATIVE_TERMINATION: &str = "a participant heard of an abort from another one";
 const NOT_COOPERATIVE: &str = "a transaction was committed without cooperative termination";
+const BAD_PARTICIPANTS: &str = "a transaction had no participant, or one twice";
+const TOO_LARGE: &str = "a share was too large";
+const BUSY: &str = "a coordinator had too many open transactions";
+const VOTE_NOT_ASKED: &str = "a vote was rejected";
+const DONE_NOT_ASKED: &str = "an acknowledgement was rejected";
 const MARKS: &[&str] = &[
     COMMITTED,
     ABORTED,
@@ -207,7 +231,17 @@ const MARKS: &[&str] = &[
     READS_AGAIN,
     COOPERATIVE_TERMINATION,
     NOT_COOPERATIVE,
+    BAD_PARTICIPANTS,
+    TOO_LARGE,
+    BUSY,
+    VOTE_NOT_ASKED,
+    DONE_NOT_ASKED,
 ];
+
+/// Whether the applications also submit commands that are invalid, early or repeated.
+const fn has_careless_callers(plan: &Plan) -> bool {
+    plan.seed % 7 == 6
+}
 
 /// The ends of a link that is broken until the end of the run.
 fn broken_link(plan: &Plan) -> Option<[NodeId; 2]> {
@@ -250,74 +284,6 @@ fn holds_what_is_forgotten(node: &Commit) -> bool {
 
 fn encode(amount: i64) -> Bytes {
     Bytes::copy_from_slice(&amount.to_be_bytes())
-}
-
-fn amount(share: &[u8]) -> i64 {
-    i64::from_be_bytes(share.try_into().expect("a share of these tests"))
-}
-
-/// A node's account, in a database that supports prepared transactions. All of its state is durable
-/// immediately.
-#[derive(Clone, Debug, Default)]
-pub struct Account {
-    balance: i64,
-    /// The prepared changes.
-    held: BTreeMap<Txn, i64>,
-    /// The transactions in which it has voted read-only since the latest start.
-    read: BTreeSet<Txn>,
-    /// The outcomes that were applied.
-    applied: BTreeMap<Txn, Outcome>,
-}
-
-impl App<Commit> for Account {
-    type Op = ();
-
-    fn on_event(&mut self, event: &Event, answers: &mut Answers<'_, Command, ()>) {
-        match event {
-            Event::Recovered { promised } => {
-                self.held.retain(|txn, _| promised.iter().any(|(known, _)| known == txn));
-                self.read.clear();
-            }
-            Event::Prepare { txn, share } => {
-                let amount = amount(share);
-                let is_rename = amount == RENAME;
-                let amount = if is_rename { 0 } else { amount };
-                let reserved: i64 = self.held.values().filter(|amount| **amount < 0).sum();
-
-                // A participant that is asked again may vote differently.
-                let refuses_anyway = answers.rng().below(if is_rename { 3 } else { 16 }) == 0;
-                let vote = if self.balance + reserved + amount < 0 || refuses_anyway {
-                    Vote::No
-                } else if amount == 0 && !is_rename && self.read.insert(*txn) {
-                    // Only the first vote is read-only. If the node is asked again, it votes yes.
-                    Vote::ReadOnly
-                } else {
-                    self.held.insert(*txn, amount);
-                    Vote::Yes
-                };
-
-                let latency = random_latency(answers.rng());
-                answers.submit_after(latency, Command::Vote { txn: *txn, vote });
-            }
-            Event::Finish { txn, outcome } => {
-                if let Some(amount) = self.held.remove(txn) {
-                    if *outcome == Outcome::Commit {
-                        self.balance += amount;
-                    }
-                    self.applied.insert(*txn, *outcome);
-                }
-                let latency = random_latency(answers.rng());
-                answers.submit_after(latency, Command::Done { txn: *txn });
-            }
-            Event::Decided { .. } | Event::Noted { .. } | Event::Refused { .. } => {}
-        }
-    }
-}
-
-/// How long a caller takes: sometimes longer than others wait for it.
-fn random_latency(rng: &mut Rng) -> Duration {
-    let millis = if rng.below(16) == 0 { 2_000 } else { 40 };
-    Duration::from_millis(rng.below(millis))
 }
 
 /// All nodes apply the same outcome of a transaction, and report the same one.
