@@ -17,6 +17,7 @@ mod tests {
     pub(crate) mod driver;
     pub(crate) mod expiry;
     pub(crate) mod generated;
+    pub(crate) mod give_up_search;
     pub(crate) mod idempotency;
     pub(crate) mod late;
     pub(crate) mod limits;

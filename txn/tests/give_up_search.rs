@@ -1,0 +1,187 @@
+//! A random search of `give_up_on` and `forget`. A participant of two-phase commit is lost at any moment, and the
+//! operator follows the guide. The other nodes must then end all transactions, and be able to forget them.
+
+use core::time::Duration;
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    panic::catch_unwind,
+};
+
+use quorate_machine::{Durable, Effect, Lab, NodeId, Outbox, Rng, Tag};
+use quorate_sim::depth;
+use quorate_txn::commit::{Builder, Command, Commit, Config, Event, Image, Outcome, Txn, Vote};
+
+const SURVIVORS: [NodeId; 3] = [NodeId(1), NodeId(2), NodeId(3)];
+const LOST: NodeId = NodeId(4);
+/// No vote times out, so only `give_up_on` can end a transaction that lacks one.
+const VOTE_TIMEOUT: Duration = Duration::from_secs(3_600);
+/// It outlasts several retransmissions with the longest backoff.
+const RECOVERY: Duration = Duration::from_secs(30);
+
+struct Cluster {
+    lab: Lab<Commit>,
+    rng: Rng,
+    /// For each coordinator and tag that has no decision yet, whether the lost node participates.
+    undecided: BTreeMap<(NodeId, Tag), bool>,
+    voted_no: BTreeSet<Txn>,
+    /// What the survivors have decided or applied.
+    outcomes: BTreeMap<Txn, Outcome>,
+}
+
+impl Cluster {
+    fn new(seed: u64) -> Self {
+        let mut cluster = Self {
+            lab: Lab::with_seed(seed),
+            rng: Rng::new(seed),
+            undecided: BTreeMap::new(),
+            voted_no: BTreeSet::new(),
+            outcomes: BTreeMap::new(),
+        };
+        for id in SURVIVORS.into_iter().chain([LOST]) {
+            cluster.start(id);
+        }
+
+        let mut losses = cluster.rng.fork(0);
+        cluster.lab.lose(move |_, _, _| losses.below(5) == 0);
+        cluster
+    }
+
+    fn start(&mut self, id: NodeId) {
+        let config = Config { vote_timeout: VOTE_TIMEOUT, ..Config::new(id) };
+        let builder = Builder::new(config).cooperative_termination(self.rng.below(2) == 0);
+        self.lab.start_with(id, |image, _, now| builder.start(image, now)).expect("the WAL can be read");
+        self.lab.delay_disk(id, Duration::from_millis(self.rng.below(50)));
+    }
+
+    fn node(&self, id: NodeId) -> &Commit {
+        self.lab.node(id).expect("it runs")
+    }
+
+    fn any_survivor(&mut self) -> NodeId {
+        NodeId(1 + self.rng.below(3))
+    }
+
+    fn begin(&mut self) {
+        let coordinator = self.any_survivor();
+        let participants: BTreeSet<_> =
+            (0..=self.rng.below(3)).map(|_| NodeId(1 + self.rng.below(4))).collect();
+        let shares = participants.iter().map(|id| (*id, "".into())).collect();
+
+        let tag = self.lab.submit(coordinator, Command::Begin { shares });
+        self.undecided.insert((coordinator, tag), participants.contains(&LOST));
+    }
+
+    /// Handles events until none has come for this long.
+    fn run(&mut self, pause: Duration) {
+        while let Some((id, event)) = self.lab.next_event(pause) {
+            self.on_event(id, &event);
+        }
+    }
+
+    fn on_event(&mut self, id: NodeId, event: &Event) {
+        let latency = Duration::from_millis(self.rng.below(30));
+        match *event {
+            Event::Prepare { txn, .. } => {
+                let vote = if self.rng.below(10) == 0 { Vote::No } else { Vote::Yes };
+                if vote == Vote::No {
+                    self.voted_no.insert(txn);
+                }
+                self.lab.submit_after(latency, id, Command::Vote { txn, vote });
+            }
+            Event::Finish { txn, outcome } => {
+                if id != LOST {
+                    self.check_outcome(txn, outcome);
+                }
+                self.lab.submit_after(latency, id, Command::Done { txn });
+            }
+            Event::Decided { tag, txn, outcome } => {
+                let has_lost_participant =
+                    self.undecided.remove(&(id, tag)).expect("one decision for each command");
+                let may_abort = has_lost_participant || self.voted_no.contains(&txn);
+                assert!(outcome == Outcome::Commit || may_abort, "{txn} aborts without a reason");
+                self.check_outcome(txn, outcome);
+            }
+            Event::Recovered { .. } | Event::Noted { .. } | Event::Refused { .. } => {}
+        }
+    }
+
+    fn check_outcome(&mut self, txn: Txn, outcome: Outcome) {
+        assert!(
+            outcome == Outcome::Abort || !self.voted_no.contains(&txn),
+            "{txn} commits despite a vote of no"
+        );
+        assert_eq!(*self.outcomes.entry(txn).or_insert(outcome), outcome, "{txn} ends both ways");
+    }
+
+    fn give_up(&mut self) {
+        for id in SURVIVORS {
+            self.lab.node_mut(id).expect("it runs").give_up_on(LOST);
+        }
+        self.run(RECOVERY);
+    }
+
+    fn assert_all_ended(&self) {
+        assert!(self.undecided.is_empty(), "these have no decision: {:?}", self.undecided);
+        for id in SURVIVORS {
+            assert_eq!(self.node(id).open(), 0, "{id} still waits");
+            assert_eq!(self.node(id).in_doubt().count(), 0, "{id} is in doubt");
+            self.assert_can_forget_all(id);
+        }
+    }
+
+    /// With the watermarks of all coordinators, a node remembers no transaction.
+    fn assert_can_forget_all(&self, id: NodeId) {
+        let mut node = self.node(id).clone();
+        let mut image = Image::default();
+        node.checkpoint(&mut |record| Commit::absorb(&mut image, record).expect("a checkpoint can be read"));
+
+        let mut out = Outbox::new();
+        node.forget_at_once();
+        for coordinator in SURVIVORS {
+            node.forget(coordinator, self.node(coordinator).oldest(), &mut out);
+        }
+
+        for effect in out.drain() {
+            if let Effect::Persist { record, .. } = effect {
+                Commit::absorb(&mut image, record).expect("the record follows from the earlier ones");
+            }
+        }
+        assert!(image.ended.is_empty() && image.held.is_empty(), "{id} remembers {image:?}");
+    }
+}
+
+/// Returns whether a transaction has needed the second call of `give_up_on`.
+fn run(seed: u64) -> bool {
+    let mut cluster = Cluster::new(seed);
+    for _ in 0..8 {
+        cluster.begin();
+        let pause = Duration::from_millis(cluster.rng.below(40));
+        cluster.run(pause);
+    }
+
+    cluster.lab.crash(LOST);
+    cluster.lab.lose(|_, _, _| false);
+    cluster.give_up();
+    let needs_second_call = SURVIVORS.iter().any(|id| cluster.node(*id).open() > 0);
+    cluster.give_up();
+    cluster.assert_all_ended();
+
+    let restarted = cluster.any_survivor();
+    cluster.start(restarted);
+    cluster.give_up();
+    cluster.assert_all_ended();
+    needs_second_call
+}
+
+#[test]
+pub(crate) fn survivors_end_and_forget_all_transactions() {
+    let mut second_calls = 0;
+    for seed in depth::seeds(2_000) {
+        let needs_second_call = catch_unwind(|| run(seed));
+        assert!(needs_second_call.is_ok(), "seed {seed} fails; `SIM_SHIFT={seed}` makes it the first one");
+        second_calls += usize::from(needs_second_call.unwrap_or_default());
+    }
+
+    println!("{second_calls} runs need a second call");
+    assert!(second_calls >= 10 || !depth::requires_coverage(), "only {second_calls} runs need a second call");
+}
