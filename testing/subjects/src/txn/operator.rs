@@ -8,11 +8,15 @@ use quorate_txn::saga::Key;
 
 pub(super) const SETTLED: &str = "a call was settled";
 
+/// The services fail at random even after the faults have ended. Without an operator, an unlucky call would outlast
+/// the run.
+const ATTEMPTS_MAX: u32 = 7;
+
 /// It survives the crashes of its node.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Operator {
-    /// In the other runs, stuck calls must succeed by themselves.
-    is_on_duty: bool,
+    /// Whether it settles a stuck call at its next attempt, or only after [`ATTEMPTS_MAX`].
+    is_prompt: bool,
     stuck: BTreeSet<Key>,
     unconfirmed: BTreeMap<Tag, Key>,
     settled: BTreeSet<Key>,
@@ -20,7 +24,7 @@ pub(super) struct Operator {
 
 impl Operator {
     pub(super) fn new(plan: &Plan) -> Self {
-        Self { is_on_duty: plan.seed % 8 == 4, ..Self::default() }
+        Self { is_prompt: plan.seed % 8 == 4, ..Self::default() }
     }
 
     pub(super) fn on_stuck(&mut self, key: Key) {
@@ -28,9 +32,9 @@ impl Operator {
     }
 
     /// Whether the operator handles this attempt instead of its service.
-    pub(super) fn takes_over(&self, key: Key) -> bool {
+    pub(super) fn takes_over(&self, key: Key, attempt: u32) -> bool {
         assert!(!self.settled.contains(&key), "{key} is called after its settlement was confirmed");
-        self.is_on_duty && self.stuck.contains(&key)
+        self.stuck.contains(&key) && (self.is_prompt || attempt > ATTEMPTS_MAX)
     }
 
     /// After a restart, the node may reject the command. The service then gets the next attempt.
