@@ -11,6 +11,8 @@ mod explored;
 mod invariants;
 pub mod joins;
 mod marks;
+mod methods;
+mod rejections;
 #[cfg(feature = "paxos")]
 pub mod samples;
 #[cfg(feature = "paxos")]
@@ -19,13 +21,13 @@ pub(crate) mod spec;
 
 use core::time::Duration;
 
-use quorate_machine::{NodeId, Rng};
+use quorate_machine::{InputOf, NodeId, OutboxOf, Rng, Time};
 use quorate_paxos::log::{Command, Config, Entry, Event, Index, Log, Payload};
 use quorate_quorum::Voters;
 use quorate_sim::{Invariant, Plan, View};
 
-pub use self::cluster::Service;
 use self::cluster::{Protocol, adaptive::Stage};
+pub use self::{cluster::Service, methods::seed_with_methods};
 pub use crate::plans::{self, DISK_TIMEOUT, ELECTION_TIMEOUT, HEARTBEAT};
 
 /// The interface of the replicated log, for the files that several clusters share.
@@ -139,6 +141,10 @@ impl Protocol for Cluster {
         }
     }
 
+    fn feed(plan: &Plan, log: &mut Log, now: Time, input: InputOf<Log>, out: &mut OutboxOf<Log>) {
+        methods::feed(plan, log, now, input, out);
+    }
+
     /// A joining node does not ignore its list of voters, because these are its contacts.
     fn voters_of<'a>(&self, config: &'a mut Config) -> Option<&'a mut Voters> {
         (!config.joins).then_some(&mut config.voters)
@@ -155,10 +161,17 @@ impl Protocol for Cluster {
     }
 
     fn protocol_invariants(&self) -> Vec<Box<dyn Invariant<Self>>> {
-        [invariants::all(*self), acceptors::all(), changes::all(), joins::all(*self)]
-            .into_iter()
-            .flatten()
-            .collect()
+        [
+            invariants::all(*self),
+            acceptors::all(),
+            changes::all(),
+            joins::all(*self),
+            methods::all(),
+            rejections::all(*self),
+        ]
+        .into_iter()
+        .flatten()
+        .collect()
     }
 
     fn coverage_marks(&self) -> &'static [&'static str] {
@@ -218,7 +231,7 @@ pub(crate) fn voters_in(entry: &Entry) -> Option<&Voters> {
     if let Payload::Voters(voters) = &entry.payload { Some(voters) } else { None }
 }
 
-/// A command that changes the voters to a random set.
+/// A command that changes the voters to a random set. In some plans, [`methods`] submits it in the recommended way.
 #[expect(deprecated, reason = "the released command must keep working")]
 fn change_voters(rng: &mut Rng) -> Command {
     Command::ChangeVoters(voter_set(rng.below(VOTER_SETS)))

@@ -4,7 +4,7 @@ use quorate_machine::Effect;
 use quorate_paxos::log::{Body, Event, Index, Log, Message, Record, Refusal, Role, Status};
 use quorate_sim::{EffectOf, Marks, Step, StepKind, View};
 
-use super::{Cluster, cluster::has_wrong_voter_list};
+use super::{Cluster, cluster::has_wrong_voter_list, methods};
 use crate::observe::marks;
 
 marks! {
@@ -36,10 +36,12 @@ const REPORTED_BY_REMOVED: &str = "a node that is no longer a voter reported its
 const LATE_FORWARD: &str = "a former leader rejected forwarded proposals";
 const FROM_JOINED: &str = "an initial member installed a joined node's snapshot from before the first change";
 const BETWEEN_JOINING: &str = "a joining node installed another one's snapshot from before the first change";
+const NOT_READY: &str = "a change was rejected because its voters were not ready";
+const READY: &str = "a change has waited for its voters, and succeeded";
 
 /// The marks that clusters with membership changes must reach.
 pub(super) const OF_CHANGES: &[&str] =
-    &[OUTDATED, REPORTED_BY_REMOVED, LATE_FORWARD, FROM_JOINED, BETWEEN_JOINING];
+    &[OUTDATED, REPORTED_BY_REMOVED, LATE_FORWARD, FROM_JOINED, BETWEEN_JOINING, NOT_READY, READY];
 
 pub(super) fn mark(view: &View<'_, Cluster>, step: &Step<'_, Cluster>, marks: &mut Marks) {
     let Some(node) = view.node(step.node) else { return };
@@ -72,6 +74,9 @@ pub(super) fn mark(view: &View<'_, Cluster>, step: &Step<'_, Cluster>, marks: &m
             let is_voter = node.machine().is_some_and(|log| log.voters().contains(status.id));
             if is_latest_change && !is_voter {
                 marks.hit(REPORTED_BY_REMOVED);
+            }
+            if is_latest_change && methods::are_used(view.plan()) {
+                marks.hit(READY);
             }
         }
         match effect {
@@ -131,6 +136,7 @@ fn effect_mark(
                 Refusal::Unconfirmed => Some(UNCONFIRMED),
                 Refusal::Busy => Some(BUSY),
                 Refusal::Outdated => Some(OUTDATED),
+                Refusal::NotReady => Some(NOT_READY),
                 _ => None,
             },
             _ => None,
