@@ -1,6 +1,10 @@
 //! A cluster of `quorate_paxos::registers`. The clients on each node read registers and replace the values
 //! that they have read.
 
+mod capacity;
+mod edges;
+mod service;
+
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -24,6 +28,7 @@ use quorate_sim::{
     laws::{Encoded, Golden, Scripted, below, near, some_node},
 };
 
+pub use self::edges::seed_with_edge_cases;
 use crate::{
     observe::events,
     plans,
@@ -58,8 +63,8 @@ impl Subject for Cluster {
         }
     }
 
-    fn app(&self, _: NodeId, _: &Plan) -> Clients {
-        Clients::default()
+    fn app(&self, _: NodeId, plan: &Plan) -> Clients {
+        Clients { edge_cases: edges::per_node(plan), ..Clients::default() }
     }
 
     fn command(&self, k: u64, rng: &mut Rng) -> Command {
@@ -93,6 +98,7 @@ impl Subject for Cluster {
                 (REPEATED, counters.repeats),
                 (LATE, counters.late),
                 (BUSY, counters.busy),
+                (NO_SLOT, counters.full),
             ];
             for (name, count) in counts {
                 if count > 0 {
@@ -107,6 +113,8 @@ impl Subject for Cluster {
                 Event::Stale { .. } => marks.hit(STALE),
                 Event::Refused { refusal: Refusal::NoQuorum, .. } => marks.hit(NO_QUORUM),
                 Event::Refused { refusal: Refusal::Full, .. } => marks.hit(FULL),
+                Event::Refused { refusal: Refusal::Busy, .. } => marks.hit(OUTSTANDING),
+                Event::Refused { refusal: Refusal::TooLarge { .. }, .. } => marks.hit(TOO_LARGE),
                 Event::Value { version: 2.., value: None, .. } => marks.hit(DELETED),
                 Event::Value { .. } | Event::Refused { .. } => {}
             }
@@ -118,7 +126,12 @@ impl Subject for Cluster {
     }
 
     fn invariants(&self) -> Vec<Box<dyn Invariant<Self>>> {
-        vec![Box::new(Votes::default()), Box::new(Linearizable::new(Versioned))]
+        vec![
+            Box::new(Votes::default()),
+            Box::new(capacity::RejectionsAreDue::default()),
+            Box::new(service::NodesServeAgain),
+            Box::new(Linearizable::new(Versioned)),
+        ]
     }
 
     fn at_rest(&self, view: &View<'_, Self>) -> Result<(), String> {
@@ -152,8 +165,24 @@ const AGREED_READ: &str = "a quorum agreed on what a read asked for";
 const REPEATED: &str = "a request was repeated";
 const LATE: &str = "an answer came too late";
 const BUSY: &str = "a request met a node with too many unsynced records";
-const MARKS: &[&str] =
-    &[DEFEATED, AGREED_READ, REPEATED, LATE, BUSY, UNKNOWN, STALE, NO_QUORUM, FULL, DELETED];
+const NO_SLOT: &str = "a request met a node that stores twice `registers_max` registers";
+const OUTSTANDING: &str = "too many commands were outstanding";
+const TOO_LARGE: &str = "a key or a value was too large";
+const MARKS: &[&str] = &[
+    DEFEATED,
+    AGREED_READ,
+    REPEATED,
+    LATE,
+    BUSY,
+    UNKNOWN,
+    STALE,
+    NO_QUORUM,
+    FULL,
+    DELETED,
+    NO_SLOT,
+    OUTSTANDING,
+    TOO_LARGE,
+];
 
 /// The simulator's random fault schedules, half of them with many short faults.
 pub fn plan(seed: u64) -> Plan {
@@ -222,6 +251,8 @@ impl Spec for Versioned {
 #[derive(Clone, Debug, Default, Hash)]
 pub struct Clients {
     pending: LiteMap<Tag, Command>,
+    /// How many more edge cases they submit, each after an outcome.
+    edge_cases: u8,
 }
 
 impl App<Registers> for Clients {
@@ -241,6 +272,13 @@ impl App<Registers> for Clients {
     fn on_event(&mut self, event: &Event, answers: &mut Answers<'_, Command, Self::Op>) {
         let Some(tag) = event.tag() else { return };
         let Some(op) = self.pending.remove(&tag) else { return };
+        if self.edge_cases > 0 {
+            self.edge_cases -= 1;
+            let command = edges::command(answers.rng());
+            let tag = answers.submit(command.clone());
+            self.on_client(0, tag, &command, answers);
+        }
+
         match event {
             Event::Value { version, value, .. } => {
                 answers.ok(tag, Call::answered(op.clone(), Ret::Value((*version, value.clone()))));
@@ -259,8 +297,7 @@ impl App<Registers> for Clients {
                 answers.ok(tag, Call::answered(op, Ret::Stale((*version, value.clone()))));
             }
             Event::Unknown { .. } => answers.info(tag, Call::asked(op)),
-            Event::Refused { command, refusal, .. } => {
-                assert!(!matches!(refusal, Refusal::TooLarge { .. }), "{refusal}");
+            Event::Refused { command, .. } => {
                 assert_eq!(*command, op, "a refused command comes back as it was");
                 answers.fail(tag, Call::asked(op));
             }
