@@ -2,12 +2,41 @@
 
 use std::collections::BTreeMap;
 
-use quorate_paxos::log::{Body, Role, Status, Vote};
+use quorate_paxos::log::{Body, Event, Refusal, Role, Status, Vote};
 
 use super::{network::Envelope, node::Node};
 
 /// How often a node has been in each situation.
 pub(super) type Coverage = BTreeMap<&'static str, u64>;
+
+const KEEPALIVE: &str = "responds to a partial message";
+const EMPTY_STATE: &str = "restores an empty state";
+const NOT_READY: &str = "rejects a change whose voters are not ready";
+const CHANGED: &str = "completes a change";
+const FILLED: &str = "has exactly the free bytes that it should have";
+
+/// The situations that the runs with all inputs must reach.
+pub(super) const OF_INPUTS: [&str; 5] = [KEEPALIVE, EMPTY_STATE, NOT_READY, CHANGED, FILLED];
+
+/// A node has been told of a partial message.
+pub(super) fn count_keepalive(coverage: &mut Coverage, responds: bool) {
+    add(coverage, &[(KEEPALIVE, responds)]);
+}
+
+/// A node's free bytes have been checked.
+pub(super) fn count_filled(coverage: &mut Coverage) {
+    add(coverage, &[(FILLED, true)]);
+}
+
+/// A node of a run with all inputs has emitted an event.
+pub(super) fn count_event(coverage: &mut Coverage, node: &Node, event: &Event) {
+    let situations = [
+        (EMPTY_STATE, matches!(event, Event::Restore { snapshot } if snapshot.bytes() == 0)),
+        (NOT_READY, matches!(event, Event::Refused { refusal: Refusal::NotReady, .. })),
+        (CHANGED, matches!(event, Event::Proposed { tag, .. } if !node.writes.contains_key(tag))),
+    ];
+    add(coverage, &situations);
+}
 
 /// A candidate has handled a message. `latest` is the epoch and the ballot of the cluster's latest commit.
 pub(super) fn count_candidate(

@@ -3,10 +3,11 @@
 //!
 //! The simulated clusters spread their faults over realistic runs. Here most steps have one, and each node has
 //! its own clock, so that an election can outlast any number of others. At the end, a bare majority must serve reads
-//! and writes.
+//! and writes, and then every command must end.
 #![allow(deprecated, reason = "`Command::ChangeVoters` changes the voters at the worst moments")]
 #![expect(clippy::wildcard_enum_match_arm, reason = "most kinds need no special treatment")]
 
+mod capacity;
 mod cluster;
 mod coverage;
 #[path = "../../../testing/subjects/src/paxos/log/durability.rs"]
@@ -20,7 +21,11 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use quorate_sim::depth;
 
-use self::{cluster::Cluster, coverage::Coverage, settings::Limits};
+use self::{
+    cluster::Cluster,
+    coverage::Coverage,
+    settings::{Inputs, Limits},
+};
 
 #[test]
 pub(crate) fn hostile_runs_keep_the_invariants() {
@@ -32,11 +37,28 @@ pub(crate) fn hostile_runs_with_full_logs_keep_the_invariants() {
     search(400, Limits::Tight);
 }
 
+#[test]
+fn hostile_runs_with_every_input_keep_the_invariants() {
+    let mut coverage = Coverage::new();
+    for seed in depth::seeds(300) {
+        let limits = if seed % 2 == 0 { Limits::Ample } else { Limits::Tight };
+        run(seed, limits, Inputs::All, &mut coverage);
+    }
+
+    // The other searches have enough runs for the rare situations of the protocol.
+    let rarest = coverage::OF_INPUTS.iter().map(|name| coverage.get(name).copied().unwrap_or(0)).min();
+    assert!(!depth::requires_coverage() || rarest >= Some(20), "a situation is too rare: {coverage:#?}");
+}
+
+fn run(seed: u64, limits: Limits, inputs: Inputs, coverage: &mut Coverage) {
+    let result = catch_unwind(AssertUnwindSafe(|| Cluster::new(seed, limits, inputs, coverage).run()));
+    assert!(result.is_ok(), "seed {seed} fails; `SIM_SHIFT={seed}` makes it the first one");
+}
+
 fn search(runs: u64, limits: Limits) {
     let mut coverage = Coverage::new();
     for seed in depth::seeds(runs) {
-        let result = catch_unwind(AssertUnwindSafe(|| Cluster::new(seed, limits, &mut coverage).run()));
-        assert!(result.is_ok(), "seed {seed} fails; `SIM_SHIFT={seed}` makes it the first one");
+        run(seed, limits, Inputs::Common, &mut coverage);
     }
 
     let rarest = coverage.values().min();

@@ -1,0 +1,127 @@
+//! An independent count of a node's commands and bytes. Each immediate rejection must be due by it.
+
+use core::slice;
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+use quorate_machine::{Rejected, Tag, Time};
+use quorate_paxos::log::{Command, Config, Log, Payload, Refusal};
+
+/// What an entry takes besides its payload.
+const ENTRY_BYTES: usize = 32;
+/// What a message takes besides its entries.
+const MESSAGE_BYTES: usize = 128;
+
+pub(super) struct Load {
+    pub(super) config: Config,
+    /// The commands without an outcome, except compactions, each with the size of its entries.
+    open: BTreeMap<Tag, usize>,
+}
+
+pub(super) fn payloads(command: &Command) -> &[Bytes] {
+    match command {
+        Command::Propose(payload) => slice::from_ref(payload),
+        Command::ProposeAll(payloads) => payloads,
+        _ => &[],
+    }
+}
+
+fn bytes_of(command: &Command) -> usize {
+    if let Command::ChangeVoters(voters) = command {
+        return ENTRY_BYTES + Payload::Voters(voters.clone().into()).len();
+    }
+    payloads(command).iter().map(|payload| ENTRY_BYTES + payload.len()).sum()
+}
+
+/// The size of the entries that have a record, and that the snapshot does not include.
+fn logged_bytes(log: &Log) -> usize {
+    let snapshot = log.status().snapshot.index;
+    let later = log.entries().filter(|(index, _)| *index > snapshot);
+    later.map(|(_, entry)| ENTRY_BYTES + entry.payload.len()).sum()
+}
+
+impl Load {
+    pub(super) const fn new(config: Config) -> Self {
+        Self { config, open: BTreeMap::new() }
+    }
+
+    pub(super) fn is_idle(&self) -> bool {
+        self.open.is_empty()
+    }
+
+    /// Checks the response to a command. Returns its tag if it is accepted.
+    pub(super) fn on_submit(
+        &mut self,
+        log: &Log,
+        command: &Command,
+        result: Result<Tag, Rejected<Command, Refusal>>,
+    ) -> Option<Tag> {
+        let bytes = bytes_of(command);
+        let invalid = self.invalidity(command, bytes);
+        let has_slot = self.open.len() < self.config.outstanding_max;
+
+        match result {
+            Ok(tag) => {
+                assert!(invalid.is_none() && has_slot, "{command:?} is accepted");
+                self.open.insert(tag, bytes);
+                Some(tag)
+            }
+            Err(rejected) => {
+                assert_eq!(rejected.command, *command, "another command is returned");
+                assert_eq!(rejected.reason, invalid.unwrap_or(Refusal::Busy));
+                let is_due = invalid.is_some() || !has_slot || self.lacks_bytes(log, bytes);
+                assert!(is_due, "a node with capacity rejects {command:?}: {:?}", log.status());
+                None
+            }
+        }
+    }
+
+    /// Why even an idle node with an empty log must reject this command.
+    fn invalidity(&self, command: &Command, bytes: usize) -> Option<Refusal> {
+        if matches!(command, Command::ProposeAll(payloads) if payloads.is_empty()) {
+            return Some(Refusal::Empty);
+        }
+
+        let max = self.config.proposal_bytes_max;
+        if let Some(payload) = payloads(command).iter().find(|payload| payload.len() > max) {
+            return Some(Refusal::TooLarge { bytes: payload.len(), max });
+        }
+
+        let limits = [self.config.batch_bytes_max - MESSAGE_BYTES, self.config.log_bytes_max];
+        let max = limits.into_iter().find(|max| bytes > *max)?;
+        Some(Refusal::TooLarge { bytes, max })
+    }
+
+    /// An open command counts twice if it is in the log already. [`Self::check_free_bytes`] is exact.
+    fn lacks_bytes(&self, log: &Log, bytes: usize) -> bool {
+        let open: usize = self.open.values().sum();
+        bytes > 0 && logged_bytes(log) + open + bytes > self.config.log_bytes_max
+    }
+
+    pub(super) fn on_outcome(&mut self, tag: Tag) {
+        self.open.remove(&tag);
+    }
+
+    /// Call it when all events have been handled.
+    pub(super) fn check_count(&self, log: &Log) {
+        let status = log.status();
+        assert_eq!(status.outstanding, self.open.len(), "a node miscounts its commands: {status:?}");
+    }
+
+    /// A copy of an idle node must accept a proposal that fills its log exactly, and reject a longer one. Returns
+    /// whether a single proposal can do that.
+    pub(super) fn check_free_bytes(&self, log: &Log, now: Time) -> bool {
+        let Some(length) = self.config.log_bytes_max.checked_sub(logged_bytes(log) + ENTRY_BYTES) else {
+            return false;
+        };
+        if !self.is_idle() || length >= self.config.proposal_bytes_max {
+            return false;
+        }
+
+        let mut copy = log.clone();
+        let mut accepts = |length| copy.propose(now, Tag(u64::MAX), vec![0; length].into()).is_ok();
+        assert!(!accepts(length + 1), "a node overfills its log: {:?}", log.status());
+        assert!(accepts(length), "a node has lost capacity: {:?}", log.status());
+        true
+    }
+}
