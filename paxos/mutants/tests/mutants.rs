@@ -50,6 +50,12 @@ const SIMULATIONS: &[hunt::Simulation] = &[
     ("plans", 2_000, registers::plan, |mutant| Seeded::in_plans(mutant, registers::Cluster)),
     ("log plans", 900, log::plans::plan, |mutant| Seeded::in_plans(mutant, FIXED)),
     ("plans with other voters", 700, log::joins::plan, |mutant| Seeded::in_plans(mutant, CHANGING)),
+    (
+        "plans with methods",
+        700,
+        |seed| log::joins::plan(log::seed_with_methods(seed)),
+        |mutant| Seeded::in_plans(mutant, CHANGING),
+    ),
     ("aimed plans", 600, |seed| CHANGING.aimed_plan(seed), |mutant| Seeded::in_plans(mutant, CHANGING)),
     ("catch-up", 200, |seed| FIXED.catch_up_plan(seed), |mutant| Seeded::in_plans(mutant, FIXED)),
     ("endurance", 40, endurance::plan, |mutant| {
