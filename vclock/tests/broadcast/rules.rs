@@ -379,3 +379,35 @@ pub(crate) fn a_command_before_the_first_wake_sees_the_stored_membership_changes
     let outcome = submit_after_restart(Command::Remove(ONE), Command::Remove(TWO));
     assert!(matches!(outcome, Some(Event::Refused { refusal: Refusal::NotMember, .. })), "{outcome:?}");
 }
+
+/// An application that compacts on a timer has an empty state until it gets `Restored`.
+#[test]
+pub(crate) fn a_compaction_before_the_first_wake_must_include_the_stored_snapshot() {
+    let mut rig = Rig::new(|_| ());
+    rig.submit(say("one"));
+    rig.submit(Command::Compact { cut: VClock::from([(origin(ONE), 1)]), state: "one".into() });
+    let stored = rig.image.clone();
+
+    let config = Config::new(ONE, 1, vec![ONE, TWO]);
+    rig.node = Broadcast::recover(config, stored.clone(), 0, rig.now).expect("usable");
+    let events = rig.submit(Command::Compact { cut: VClock::new(), state: Bytes::new() });
+
+    assert!(matches!(events[0], Event::Refused { refusal: Refusal::NotACut, .. }), "{events:?}");
+    assert_eq!(rig.image, stored);
+}
+
+/// An application with a disk of its own can compact before it gets any event.
+#[test]
+pub(crate) fn a_snapshot_from_before_the_first_wake_is_not_followed_by_its_own_messages() {
+    let mut rig = Rig::new(|_| ());
+    rig.submit(say("one"));
+    rig.submit(say("two"));
+
+    let config = Config::new(ONE, 1, vec![ONE, TWO]);
+    rig.node = Broadcast::recover(config, rig.image.clone(), 0, rig.now).expect("usable");
+    let cut = VClock::from([(origin(ONE), 1)]);
+    let events = rig.submit(Command::Compact { cut: cut.clone(), state: "one".into() });
+
+    assert!(matches!(&events[1], Event::Restored { snapshot } if snapshot.cut == cut), "{events:?}");
+    assert_eq!(texts(&events), [b"two"]);
+}
