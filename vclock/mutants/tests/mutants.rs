@@ -24,10 +24,16 @@ mod group;
 mod invariants;
 #[path = "../../tests/text/logs.rs"]
 mod logs;
+#[path = "../../tests/broadcast/model.rs"]
+mod model;
+#[path = "../../tests/broadcast/one_node.rs"]
+mod one_node;
 #[path = "../../tests/broadcast/overload.rs"]
 mod overload;
 #[path = "../../tests/text/parse.rs"]
 mod parse;
+#[path = "../../tests/broadcast/peers.rs"]
+mod peers;
 #[path = "../../tests/broadcast/printing.rs"]
 mod printing;
 #[path = "../../tests/broadcast/removal.rs"]
@@ -62,7 +68,7 @@ const MACHINE: &[(&str, &[&str])] = &[
     ("CountsAnew", &["one name, one message"]),
     ("HearsTheDead", &["stable is everywhere", "stuck"]),
     ("PrunesUnstable", &["stuck"]),
-    ("InstallForgets", &["causal order"]),
+    ("InstallForgets", &["causal order", "follows the model"]),
     ("RemovedHoldBack", &["stuck"]),
     ("FullStoresRefuse", &["stuck"]),
     ("IgnoresContacts", &["stuck"]),

@@ -7,14 +7,18 @@ use std::{
 };
 
 use bytes::Bytes;
-use quorate_machine::{Effect, NodeId, Tag};
-use quorate_sim::{Invariant, Step, StepKind, View};
+use quorate_machine::{Effect, InputOf, NodeId, Tag};
+use quorate_sim::{Invariant, Step, StepKind, Subject, View};
 use quorate_vclock::{
     Dot, VClock,
-    broadcast::{Command, Content, Entry, Event, Image, Message, Origin, Record, Refusal},
+    broadcast::{Broadcast, Command, Content, Entry, Event, Image, Message, Origin, Record, Refusal},
 };
 
-use super::{group::Group, removal};
+use super::{
+    group::Group,
+    model::{History, Model},
+    removal,
+};
 
 pub(crate) fn all() -> Vec<Box<dyn Invariant<Group>>> {
     vec![
@@ -24,6 +28,7 @@ pub(crate) fn all() -> Vec<Box<dyn Invariant<Group>>> {
         Box::new(SentIsDurable),
         Box::new(StableIsEverywhere::default()),
         Box::new(RemovalIsAccepted::default()),
+        Box::new(FollowsTheModel::default()),
     ]
 }
 
@@ -292,6 +297,40 @@ impl Invariant<Group> for RemovalIsAccepted {
             }
         }
         Ok(())
+    }
+}
+
+/// Each process does what its reference model requires.
+#[derive(Default)]
+struct FollowsTheModel {
+    history: History,
+    models: BTreeMap<NodeId, Model>,
+    /// The input of the current step.
+    input: Option<InputOf<Broadcast>>,
+}
+
+impl Invariant<Group> for FollowsTheModel {
+    fn name(&self) -> &'static str {
+        "follows the model"
+    }
+
+    fn before(&mut self, _: NodeId, input: &InputOf<Broadcast>) {
+        self.input = Some(input.clone());
+    }
+
+    fn after(&mut self, view: &View<'_, Group>, step: &Step<'_, Group>) -> Result<(), String> {
+        let node = view.node(step.node).expect("it has taken a step");
+        if step.kind == StepKind::Started {
+            let config = Group.config(step.node, view.plan(), node.app());
+            self.models.insert(step.node, Model::new(config, node.image(), &self.history));
+            return Ok(());
+        }
+
+        let model = self.models.get_mut(&step.node).expect("it has started");
+        let input = self.input.take().expect("every other step has an input");
+        let machine = node.machine().expect("it runs");
+        let verdict = model.step(&mut self.history, &input, step.effects, machine);
+        verdict.map_err(|why| format!("on {}, {why}", step.node))
     }
 }
 
