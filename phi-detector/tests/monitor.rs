@@ -3,6 +3,8 @@
 mod cluster;
 mod extra;
 mod invariants;
+mod one_node;
+mod own_clock;
 mod poller;
 mod rounds;
 mod rules;

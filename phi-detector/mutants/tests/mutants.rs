@@ -28,6 +28,8 @@ mod monitor {
     pub(crate) mod cluster;
     pub(crate) mod extra;
     pub(crate) mod invariants;
+    pub(crate) mod one_node;
+    pub(crate) mod own_clock;
     pub(crate) mod poller;
     pub(crate) mod rounds;
     pub(crate) mod rules;
