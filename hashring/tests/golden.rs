@@ -4,4 +4,5 @@
 mod files;
 mod hashes;
 mod placements;
+mod replicas;
 mod serial;
