@@ -1,6 +1,7 @@
 //! Slots, ranges, and plans for the difference between two tables.
 #![allow(clippy::unwrap_used, reason = "a test fails loudly")]
 
+mod executor;
 mod loads;
 mod plans;
 mod range_model;

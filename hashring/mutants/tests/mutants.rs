@@ -41,6 +41,7 @@ mod statistics {
 
 #[path = "../../tests/partitions"]
 mod partitions {
+    pub(crate) mod executor;
     pub(crate) mod loads;
     pub(crate) mod plans;
     pub(crate) mod range_model;

@@ -249,7 +249,7 @@ fn a_plan_has_the_fingerprints_of_both_tables() {
 
 type Owners = Vec<Arc<str>>;
 
-fn range_plan(
+pub(crate) fn range_plan(
     old: &RangeMap<u8, Owners>,
     new: &RangeMap<u8, Owners>,
 ) -> Result<Plan<KeySpan<u8>>, PlanError> {
@@ -260,28 +260,50 @@ fn owners(names: &[&str]) -> Owners {
     names.iter().map(|name| Arc::from(*name)).collect()
 }
 
+/// A map after some random changes, and after some more.
+pub(crate) fn range_maps(rng: &mut Rng) -> [RangeMap<u8, Owners>; 2] {
+    let mut old = RangeMap::new(owners(&["a", "b"]));
+    for _ in 0..16 {
+        change_range(&mut old, rng);
+    }
+
+    let mut new = old.clone();
+    for _ in 0..10 {
+        change_range(&mut new, rng);
+    }
+    [old, new]
+}
+
+/// Splits a range, assigns it to other nodes, or merges it with the next one.
+fn change_range(map: &mut RangeMap<u8, Owners>, rng: &mut Rng) {
+    let key = u8::try_from(1 + rng.below(255)).unwrap();
+    let range = map.locate(&key);
+    let id = range.id;
+    let epoch = range.epoch;
+
+    match rng.below(5) {
+        0 | 1 if range.start != Some(&key) => {
+            map.split(id, key, epoch).unwrap();
+        }
+        2 if range.end.is_some() => {
+            // Only ranges with the same nodes can be merged.
+            let next = map.locate(range.end.unwrap());
+            let next_id = next.id;
+            let (next_epoch, _) = map.assign(next_id, range.value.clone(), next.epoch).unwrap();
+            map.merge((id, epoch), (next_id, next_epoch)).unwrap();
+        }
+        _ => {
+            let lists: [&[&str]; 5] = [&["a", "b"], &["b", "a"], &["c"], &["a", "c", "d"], &["e", "d", "b"]];
+            map.assign(id, owners(lists[usize::try_from(rng.below(5)).unwrap()]), epoch).unwrap();
+        }
+    }
+}
+
 #[test]
-fn ranges_are_compared_piece_by_piece() {
+pub(crate) fn ranges_are_compared_piece_by_piece() {
     let mut rng = Rng::new(7);
     for _ in 0..100 {
-        let mut map: RangeMap<u8, Owners> = RangeMap::new(owners(&["a", "b"]));
-        let mut old = map.clone();
-        for step in 0..20 {
-            if step == 10 {
-                old = map.clone();
-            }
-            let key = u8::try_from(1 + rng.below(255)).unwrap_or(1);
-            let range = map.locate(&key);
-            let id = range.id;
-            let epoch = range.epoch;
-            if rng.below(2) == 0 {
-                let _ = map.split(id, key, epoch);
-            } else {
-                let lists: [&[&str]; 4] = [&["a", "b"], &["b", "a"], &["c"], &["a", "c", "d"]];
-                map.assign(id, owners(lists[usize::try_from(rng.below(4)).unwrap_or(0)]), epoch).unwrap();
-            }
-        }
-
+        let [old, map] = range_maps(&mut rng);
         let plan = range_plan(&old, &map).unwrap();
         for key in 0..=255_u8 {
             let within = |span: &KeySpan<u8>| {

@@ -1,4 +1,4 @@
-//! Checks of schedules and progress, with executors that fail and restart.
+//! Checks of the waves of a schedule, and of the errors of schedules and progress.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -13,7 +13,7 @@ use quorate_machine::Rng;
 use quorate_sim::depth;
 
 use super::{
-    plans::{change_nodes, ring, ring_of},
+    plans::{change_nodes, range_maps, range_plan, ring, ring_of},
     tables::{nodes, table},
 };
 
@@ -63,7 +63,7 @@ impl<R: Region> Cluster<R> {
 }
 
 /// Checks that concurrent steps are within the limits.
-fn within<R: Region>(steps: &[Step<R>], limits: MoveLimits, size: &dyn Fn(&R) -> u64) {
+pub(crate) fn within<R: Region>(steps: &[Step<R>], limits: MoveLimits, size: &dyn Fn(&R) -> u64) {
     let mut sources = BTreeMap::new();
     let mut targets = BTreeMap::new();
     let mut count = 0_u32;
@@ -84,7 +84,7 @@ fn within<R: Region>(steps: &[Step<R>], limits: MoveLimits, size: &dyn Fn(&R) ->
     assert!(total <= limits.size_in_all || count == 1, "{total} at once");
 }
 
-fn limits(rng: &mut Rng) -> MoveLimits {
+pub(crate) fn limits(rng: &mut Rng) -> MoveLimits {
     let mut few = || 1 + u32::try_from(rng.below(3)).unwrap_or(0);
     MoveLimits { per_source: few(), per_target: few(), in_all: 2 * few(), size_in_all: 20 * u64::from(few()) }
 }
@@ -143,77 +143,15 @@ pub(crate) fn waves_keep_each_replica_until_it_is_replaced() {
         }
     }
 
+    for _ in 0..depth::scaled(60) {
+        let [old, new] = range_maps(&mut rng);
+        check_waves(&range_plan(&old, &new).unwrap(), &mut rng);
+    }
+
     // The old table is empty.
     let none = ring_of(Hashing::default(), []);
     let some = ring_of(Hashing::default(), nodes(&[1, 2, 1], &[]));
     check_waves(&Plan::between(&none, &some, 2).unwrap(), &mut rng);
-}
-
-/// The executor fails or is killed, and another one continues with nothing but the stored progress.
-#[test]
-pub(crate) fn progress_survives_restarts() {
-    let mut rng = Rng::new(11);
-    for _ in 0..depth::scaled(60) {
-        let old = ring(&mut rng);
-        let mut new = old.clone();
-        change_nodes(&mut new, &mut rng);
-        let plan = Plan::between(&old, &new, 2).unwrap();
-        let limits = limits(&mut rng);
-        let size = |_: &_| 10;
-        let schedule = Schedule::new(&plan, limits, size).unwrap();
-        let mut cluster = Cluster::new(&plan);
-        let mut progress = Progress::new(&plan);
-        let mut running: Vec<Step<_>> = vec![];
-        let mut finished = BTreeSet::new();
-        for round in 0_usize.. {
-            assert!(round < 100_000, "no end");
-            if rng.below(40) == 0 {
-                // Steps that had been started may or may not have been executed.
-                for step in running.drain(..) {
-                    if rng.below(2) == 0 {
-                        cluster.carry_out(&step);
-                    }
-                }
-                progress.restart();
-
-                // If a replica was being dropped, it may be incomplete.
-                for (i, (.., holders)) in cluster.regions.iter().enumerate() {
-                    let live = plan.live(&progress, i).unwrap().unwrap_or_default();
-                    assert!(live.iter().all(|name| holders.contains(name)), "{live:?} live after a crash");
-                }
-            }
-            let ready = schedule.ready(&progress).unwrap();
-            for step in ready {
-                assert!(!finished.contains(&(step.number, step.action)), "{step:?} is done again");
-                progress.start(&step).unwrap();
-                running.push(step);
-            }
-            within(&running, limits, &size);
-            let looked_at = round % cluster.regions.len().max(1);
-            for (i, (_, least, _, holders)) in cluster.regions.iter().enumerate().skip(looked_at).take(1) {
-                let live = plan.live(&progress, i).unwrap().unwrap_or_default();
-                assert!(
-                    live.iter().all(|name| holders.contains(name)),
-                    "{live:?} live, and {holders:?} have it"
-                );
-                assert!(live.len() >= *least, "{live:?} are live, of {least}");
-            }
-            if running.is_empty() {
-                break;
-            }
-            let step = running.swap_remove(usize::try_from(rng.below(running.len() as u64)).unwrap_or(0));
-            if rng.below(5) == 0 {
-                progress.fail(&step).unwrap();
-            } else {
-                cluster.carry_out(&step);
-                progress.finish(&step).unwrap();
-                finished.insert((step.number, step.action));
-            }
-        }
-        assert!(progress.is_done(), "{} done", progress.done());
-        assert_eq!(progress.done(), plan.moves().count());
-        assert!(cluster.is_as_planned(&plan), "the cluster is not as planned");
-    }
 }
 
 #[test]
