@@ -53,20 +53,7 @@ impl Subject for Group {
     type App = Member;
 
     fn config(&self, id: NodeId, plan: &Plan, _: &Member) -> Config {
-        let forget_after = Duration::from_millis(if forgets_soon(plan) { 600 } else { 60_000 });
-        let config = Config {
-            probe_every: Duration::from_millis(100),
-            probe_timeout: PROBE_TIMEOUT,
-            gossip_every: GOSSIP_EVERY,
-            heal_every: Duration::from_millis(300),
-            forget_after,
-            message_bytes_max: message_bytes_max(plan),
-            members_max: 20,
-            state_bytes_max: if Steady::of(plan.seed).is_some() { 4_000 } else { 1_500 },
-            ..Config::new(id, address(id, plan))
-        };
-
-        with_random_options(config, id, plan)
+        config(id, plan)
     }
 
     fn app(&self, _: NodeId, plan: &Plan) -> Member {
@@ -148,6 +135,23 @@ impl Subject for Group {
         }
         core
     }
+}
+
+fn config(id: NodeId, plan: &Plan) -> Config {
+    let forget_after = Duration::from_millis(if forgets_soon(plan) { 600 } else { 60_000 });
+    let config = Config {
+        probe_every: Duration::from_millis(100),
+        probe_timeout: PROBE_TIMEOUT,
+        gossip_every: GOSSIP_EVERY,
+        heal_every: Duration::from_millis(300),
+        forget_after,
+        message_bytes_max: message_bytes_max(plan),
+        members_max: 20,
+        state_bytes_max: if Steady::of(plan.seed).is_some() { 4_000 } else { 1_500 },
+        ..Config::new(id, address(id, plan))
+    };
+
+    with_random_options(config, id, plan)
 }
 
 /// How many partitions may be in effect when the liveness phase begins.
@@ -272,8 +276,18 @@ pub fn plan(seed: u64) -> Plan {
     };
     if loses_most(&plan) {
         plan.liveness = Duration::ZERO;
+    } else if usize::from(plan.nodes) > model::CONFIRMING_GROUP_MIN {
+        plan.liveness += longest_suspicion(&plan);
     }
     plan
+}
+
+/// How long a node can suspect a member that the others have forgotten or never known. They do not confirm that
+/// suspicion. They also ignore its requests for indirect probes, and without nacks it takes itself for slow.
+fn longest_suspicion(plan: &Plan) -> Duration {
+    let configs = NodeSet::first(plan.nodes).iter().map(|id| config(id, plan));
+    let min = configs.map(|config| options::suspicion_min(&config)).max().unwrap_or_default();
+    model::suspicion_max(min, plan.nodes.into())
 }
 
 /// Whether bursts lose more messages than they deliver. On such a network, a group need not agree.

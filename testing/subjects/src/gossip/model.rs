@@ -22,7 +22,9 @@ mod members;
 mod presence;
 mod probes;
 mod reconnects;
+mod relays;
 mod rivals;
+mod suspicions;
 mod window;
 
 use core::time::Duration;
@@ -32,8 +34,9 @@ use quorate_machine::{Clock, Effect, Input, InputOf, NodeId, Tag, Time};
 
 use self::{
     broadcasts::Broadcasts, fetches::Fetches, keys::Keys, members::Members, presence::Presence,
-    probes::Probes, reconnects::Reconnects, rivals::Rivals,
+    probes::Probes, reconnects::Reconnects, relays::Relays, rivals::Rivals, suspicions::Suspicions,
 };
+pub(super) use self::{members::CONFIRMING_GROUP_MIN, suspicions::suspicion_max};
 use super::options;
 
 /// The result of a check. An error describes the violation.
@@ -84,6 +87,8 @@ pub(super) struct Model {
     reconnects: Reconnects,
     members: Members,
     probes: Probes,
+    relays: Relays,
+    suspicions: Suspicions,
     keys: Keys,
     fetches: Fetches,
     broadcasts: Broadcasts,
@@ -93,8 +98,7 @@ impl Model {
     /// The model of a process that has just started with the process id `life`. `config` may have [`options`].
     pub(super) fn new(config: Config, life: u32, now: Time) -> Self {
         let tombstone_ttl = options::get(&config, "tombstone_ttl_ms").map(Duration::from_millis);
-        let multiplier = options::get(&config, "suspicion_multiplier").unwrap_or(4);
-        let suspicion_min = config.probe_every * u32::try_from(multiplier).expect("a valid multiplier");
+        let suspicion_min = options::suspicion_min(&config);
         let config = options::builder(config).config().clone();
 
         Self {
@@ -104,6 +108,8 @@ impl Model {
             reconnects: Reconnects::new(&config),
             members: Members::new(config.clone(), suspicion_min),
             probes: Probes::new(config.probe_every),
+            relays: Relays::new(config.probe_timeout),
+            suspicions: Suspicions::new(&config, suspicion_min),
             keys: Keys::new(&config, tombstone_ttl),
             fetches: Fetches::new(config.probe_timeout),
             broadcasts: Broadcasts::new(&config, life),
@@ -147,6 +153,8 @@ impl Model {
         if !self.presence.has_stopped() {
             self.fetches.on_step(step, &self.members)?;
             self.reconnects.on_step(step, &self.members)?;
+            self.relays.on_step(step, &self.members)?;
+            self.suspicions.on_step(step, &self.members)?;
         }
 
         ensure!(summary.id == self.config.id, "its summary has the id {}", summary.id);

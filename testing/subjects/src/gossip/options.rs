@@ -17,6 +17,12 @@ pub(super) fn get(config: &Config, option: &str) -> Option<u64> {
     value.parse().ok()
 }
 
+/// The minimum suspicion timeout in a small group.
+pub(super) fn suspicion_min(config: &Config) -> Duration {
+    let multiplier = get(config, "suspicion_multiplier").unwrap_or(4);
+    config.probe_every * u32::try_from(multiplier).expect("a valid multiplier")
+}
+
 pub(super) fn builder(mut config: Config) -> Builder {
     let end = config.address.iter().position(|byte| *byte == b';').unwrap_or(config.address.len());
     let options = config.address.split_off(end);

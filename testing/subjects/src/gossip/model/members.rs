@@ -12,7 +12,7 @@ use super::{Check, Step};
 /// A larger table is compared row by row only in the steps that change it.
 const SMALL_TABLE: usize = 8;
 /// With fewer other members, a suspicion has the minimum timeout even without confirmations.
-const CONFIRMING_GROUP_MIN: usize = 5;
+pub(in crate::gossip) const CONFIRMING_GROUP_MIN: usize = 5;
 
 /// The membership events of a step that the model has not explained yet.
 type Events<'a> = VecDeque<&'a Event>;
@@ -125,6 +125,12 @@ impl Members {
 
     pub(super) fn count(&self) -> usize {
         self.live.len()
+    }
+
+    /// Each suspect, and when its suspicion began.
+    pub(super) fn suspected_since(&self) -> impl Iterator<Item = (NodeId, Time)> {
+        let suspects = self.live.values().filter(|live| live.claim.status == Status::Suspect);
+        suspects.take(self.suspects).map(|live| (live.claim.node, live.since))
     }
 
     /// The number of `Up` events so far.
