@@ -50,14 +50,23 @@ pub(super) fn run(seed: u64) -> Marks {
     cluster.marks
 }
 
-/// Each node gets 32 seed addresses in two commands. Only one will ever respond, and only to a retry.
+/// Of each node's seed addresses, only one will ever respond, and only to a retry.
 fn start_before_the_contact(cluster: &mut Cluster, contact: NodeId, others: &[NodeId]) {
     for id in others {
-        let position = cluster.rng.below(32);
-        let seeds: Vec<_> =
-            (0..32).map(|nth| if nth == position { contact } else { NodeId(100 + nth) }).collect();
-        cluster.start(*id, &seeds[..20]);
-        cluster.join(*id, &seeds[20..]);
+        let mut seeds: Vec<_> = (100..132).map(NodeId).collect();
+        if cluster.rng.below(4) == 0 {
+            // The latest address replaces one of the 32 that the node keeps.
+            cluster.start(*id, &seeds);
+            cluster.join(*id, &[contact]);
+        } else {
+            // A repeated address replaces none.
+            let position = usize::try_from(cluster.rng.below(32)).expect("an index");
+            seeds[position] = contact;
+            cluster.start(*id, &seeds[..20]);
+            for _ in 0..4 {
+                cluster.join(*id, &seeds[20..]);
+            }
+        }
     }
     cluster.run(1_000);
 
