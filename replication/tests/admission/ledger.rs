@@ -71,6 +71,8 @@ pub(super) struct Ledger {
     seed: u64,
     pub(super) config: Config,
     open: BTreeMap<Tag, Open>,
+    /// All commands as they were submitted.
+    commands: BTreeMap<Tag, Command>,
     /// Those of `Majority` and `All`.
     windows: [Window; 2],
     /// The number of issued writes of each key.
@@ -92,6 +94,7 @@ impl Ledger {
             seed,
             config,
             open: BTreeMap::new(),
+            commands: BTreeMap::new(),
             windows: [window; 2],
             siblings: BTreeMap::new(),
             bytes: 0,
@@ -108,10 +111,10 @@ impl Ledger {
         let key = command.key().clone();
         let mut value_bytes = None;
         let mut window = None;
-        if let Command::Put { value: Some(value), copies, .. } = command {
+        if let Command::Put { value: Some(value), copies, .. } = &command {
             value_bytes = Some(value.len());
-            if copies != Copies::One && self.config.members.len() > 1 {
-                window = Some(usize::from(copies == Copies::All));
+            if *copies != Copies::One && self.config.members.len() > 1 {
+                window = Some(usize::from(*copies == Copies::All));
             }
         }
 
@@ -119,6 +122,7 @@ impl Ledger {
         let has_slot = self.open.len() < self.config.requests_max;
         let open = Open { key, value_bytes, window, deadline, has_slot, was_held: false, issued_at: None };
         self.open.insert(tag, open);
+        self.commands.insert(tag, command);
     }
 
     pub(super) fn unissued_write_of(&self, value: &Bytes) -> Option<Tag> {
@@ -182,7 +186,14 @@ impl Ledger {
                 self.check_issued(now, &command);
                 self.open.insert(tag, Open { issued_at: Some(now), ..command });
             }
-            Change::Ended(Event::Refused { refusal, .. }) => self.check_refused(now, &command, *refusal),
+            Change::Ended(Event::Refused { command: returned, refusal, .. }) => {
+                self.require(
+                    *returned == self.commands[&tag],
+                    &command,
+                    "a rejection returns another command",
+                );
+                self.check_refused(now, &command, *refusal);
+            }
             Change::Ended(Event::Stored { .. }) => self.on_stored(now, &command),
             Change::Ended(Event::Unknown { .. }) => self.on_unknown(now, &command),
             Change::Ended(_) => self.require(command.has_slot, &command, "a read exceeds `requests_max`"),
