@@ -110,6 +110,7 @@ impl Model {
                 Effect::Persist { ticket, record } => {
                     if let Record::Entries(entries) = record {
                         history.check_genuine(entries)?;
+                        self.check_permitted(entries)?;
                     }
                     self.store.write(*ticket, record);
                 }
@@ -145,6 +146,7 @@ impl Model {
         }
         if let Message::Data { entries } = message {
             self.store.offer(entries);
+            self.store.permit(entries, &self.config);
             let has_capacity = self.store.bytes_max() <= self.config.store_bytes_max / 2;
             if counters.full > self.counters.full && has_capacity {
                 return Err(format!("a message is dropped at {} bytes", self.store.bytes_max()));
@@ -160,6 +162,17 @@ impl Model {
         }
         if is_due && !is_ignored && !is_reported {
             return Err(format!("{message:?} reveals an impostor, since {} messages were sent", self.used));
+        }
+        Ok(())
+    }
+
+    /// The process writes only its own messages, and those that were within the limits of its store.
+    fn check_permitted(&mut self, entries: &[Arc<Entry>]) -> Result<(), String> {
+        for Entry { dot, .. } in entries.iter().map(Arc::as_ref) {
+            let is_permitted = self.store.permitted.remove(dot);
+            if !is_permitted && !self.open.values().any(|own| own.dot == *dot) {
+                return Err(format!("{dot} is accepted beyond the limits of the store"));
+            }
         }
         Ok(())
     }

@@ -1,14 +1,15 @@
 //! Recounts the message store of a process from its disk and its records.
 
 use std::{
-    collections::{BTreeMap, VecDeque},
+    collections::{BTreeMap, BTreeSet, VecDeque},
+    num::NonZeroU64,
     sync::Arc,
 };
 
 use quorate_machine::Ticket;
 use quorate_vclock::{
     Dot, VClock,
-    broadcast::{Content, Entry, Image, Origin, Record, Snapshot, Status},
+    broadcast::{Config, Content, Entry, Image, Origin, Record, Snapshot, Status},
 };
 
 use super::history::has_causes;
@@ -24,6 +25,8 @@ pub(super) struct Store {
     unsynced: VecDeque<(Ticket, Record)>,
     /// The size of the messages that were submitted or received since the last wake. Some may have been dropped.
     offered_bytes: usize,
+    /// The received messages that the limits may have allowed, and that have no record yet.
+    pub(super) permitted: BTreeSet<Dot<Origin>>,
 }
 
 /// The upper bound of an entry's encoded size, by which the limits count.
@@ -55,6 +58,7 @@ impl Store {
             stored: disk.entries().map(|entry| (entry.dot, Arc::new(entry.clone()))).collect(),
             unsynced: VecDeque::new(),
             offered_bytes: 0,
+            permitted: BTreeSet::new(),
         };
         store.deliver_after(store.cut.clone());
         store
@@ -70,6 +74,34 @@ impl Store {
 
     pub(super) fn offer(&mut self, entries: &[Arc<Entry>]) {
         self.offered_bytes += entries.iter().map(|entry| bytes(entry)).sum::<usize>();
+    }
+
+    /// Notes which messages of a peer may be stored. Those that must wait get at most half of the store. The others
+    /// may exceed its capacity, but only within the quota of their origin.
+    pub(super) fn permit(&mut self, entries: &[Arc<Entry>], config: &Config) {
+        let max = config.store_bytes_max;
+        let used = self.bytes_min();
+        let waiting = self.waiting_bytes();
+        let mut reached = self.delivered.clone();
+
+        for entry in entries {
+            let fits = used + bytes(entry) <= max;
+            let is_permitted = if has_causes(&reached, entry) {
+                reached.observe(entry.dot);
+                fits || self.bytes_before(entry.dot) + bytes(entry) <= max / config.members_max
+            } else {
+                fits && waiting + bytes(entry) <= max / 2
+            };
+            if is_permitted {
+                self.permitted.insert(entry.dot);
+            }
+        }
+    }
+
+    /// The size of the earlier stored messages of the same origin.
+    fn bytes_before(&self, dot: Dot<Origin>) -> usize {
+        let first = Dot { counter: NonZeroU64::MIN, ..dot };
+        self.stored.range(first..dot).map(|(_, entry)| bytes(entry)).sum()
     }
 
     /// A wake writes all messages that the process has accepted.
