@@ -8,7 +8,7 @@ use std::{
 
 use quorate_hashring::{
     Plan, SlotSpec,
-    plan::{Action, Change, MoveLimits, Progress, Region, Schedule, Step, StepError},
+    plan::{Action, Change, MoveLimits, Progress, Region, Schedule, Stage, Step, StepError},
 };
 use quorate_machine::Rng;
 use quorate_sim::depth;
@@ -137,6 +137,9 @@ where
             Action::Add => {
                 assert_eq!(Some(&step.node), needed.to.as_ref());
                 self.check_source(replicas, needed, &step);
+                if needed.from.is_some() {
+                    self.assert_cannot_drop_first(&step);
+                }
             }
             Action::Drop => {
                 assert_eq!(Some(&step.node), needed.from.as_ref());
@@ -147,6 +150,14 @@ where
 
         self.progress.start(&step).unwrap();
         self.running.push(step);
+    }
+
+    /// The drop of a move cannot start before its copy.
+    fn assert_cannot_drop_first(&self, copy: &Step<R>) {
+        let mut early = copy.clone();
+        early.action = Action::Drop;
+        let started = self.progress.clone().start(&early);
+        assert_eq!(started, Err(StepError::OutOfTurn { stage: Stage::Waiting }), "{early:?}");
     }
 
     /// The source is the node that loses the replica. If that is dead, it is another complete replica, and alive if any is.
@@ -196,7 +207,11 @@ where
 
     /// Starts all steps that are ready. Every other region must have a reason to wait.
     fn start_ready(&mut self, schedule: &Schedule<'_, R>) {
-        for step in schedule.ready(&self.progress).unwrap() {
+        let ready = schedule.ready(&self.progress).unwrap();
+        let is_fair = ready.is_sorted_by_key(|step| self.failures.get(&step.number));
+        assert!(is_fair, "{ready:?} are not in the order of their failures: {:?}", self.failures);
+
+        for step in ready {
             self.start(step);
         }
         within(&self.running, self.limits, &|region| self.size(region));
