@@ -48,8 +48,9 @@ fn rules() -> Vec<(&'static str, Rule)> {
         ("3, even racks", Rule::copies(3).even(RACK)),
         ("3, strict racks", Rule::copies(3).strict(RACK)),
         ("4, even zones and racks", Rule::copies(4).even(ZONE).even(RACK)),
-        ("7, even zones and racks", Rule::copies(7).even(ZONE).even(RACK)),
-        ("5, even zones, strict racks", Rule::copies(5).even(ZONE).strict(RACK)),
+        // The order in which a rule names its levels must not matter.
+        ("7, even zones and racks", Rule::copies(7).even(RACK).even(ZONE)),
+        ("5, even zones, strict racks", Rule::copies(5).strict(RACK).even(ZONE)),
         ("3, strict zones, even racks", Rule::copies(3).strict(ZONE).even(RACK)),
         ("4 anywhere, positional", Rule::copies(4).positional()),
         ("4, even zones, positional", Rule::copies(4).even(ZONE).positional()),
