@@ -22,6 +22,8 @@
 mod driver;
 mod files;
 mod lines;
+#[path = "../driver/udp.rs"]
+mod udp;
 
 use std::{net::TcpListener, thread};
 
@@ -42,7 +44,7 @@ pub(crate) fn main() -> Result<()> {
     let id: NodeId = id.parse()?;
     let listener = TcpListener::bind(address_of(id, file_addresses)?)?;
     let wal = format!("files-{}.wal", id.0);
-    let mut driver = Driver::start(id, address_of(id, raft_addresses)?, raft_addresses, wal, rejoin)?;
+    let mut driver = udp::start(id, address_of(id, raft_addresses)?, raft_addresses, wal, rejoin)?;
 
     let peers = numbered(file_addresses).filter(|(peer, _)| *peer != id).map(|(_, at)| at.to_owned());
     let files = Files::open(format!("files-{}", id.0).into(), peers.collect())?;
@@ -51,9 +53,10 @@ pub(crate) fn main() -> Result<()> {
 
     loop {
         match driver.next_output()? {
+            Output::Message { from, message } => driver.receive(from, message),
             Output::Event(event) => on_event(&mut driver, &mut lines, event)?,
-            Output::Typed(line) if line == "read" => driver.submit(Command::Read),
-            Output::Typed(line) => driver.submit(Command::Propose(line.into())),
+            Output::Typed(line) if line == "read" => _ = driver.submit(Command::Read),
+            Output::Typed(line) => _ = driver.submit(Command::Propose(line.into())),
         }
     }
 }
