@@ -14,6 +14,7 @@
 #[path = "../../../runtime/service/tests/certificates.rs"]
 mod certificates;
 mod database;
+mod fetches;
 mod groups;
 mod key_values;
 #[path = "../../multi_raft/main.rs"]
@@ -22,6 +23,9 @@ mod multi_raft;
 #[path = "../../postgres.rs"]
 #[allow(dead_code, reason = "its main has fixed addresses")]
 mod postgres;
+#[path = "../../raft_sqlite/main.rs"]
+#[allow(dead_code, reason = "its main listens without a proxy")]
+mod raft_sqlite;
 #[path = "../../redb_kv/main.rs"]
 #[allow(dead_code, reason = "its main has the default settings")]
 mod redb_kv;
@@ -51,6 +55,7 @@ use quorate_sim::{
 };
 
 fn main() -> ExitCode {
+    run_if_child("fetches", fetches::run_node);
     run_if_child("groups", groups::run_node);
     run_if_child("long groups", groups::run_node_with_long_logs);
     run_if_child("key values", key_values::run_node);
@@ -60,6 +65,27 @@ fn main() -> ExitCode {
     run_if_child("service", trips::run_service);
     run_if_child("warehouse", warehouse::run_node);
     run_tests!([
+        test("fetches::a_follower_returns_and_a_node_joins", fetches::a_follower_returns_and_a_node_joins),
+        test("fetches::a_disk_is_lost", fetches::a_disk_is_lost),
+        test(
+            "fetches::the_follower_is_killed_during_a_fetch",
+            fetches::the_follower_is_killed_during_a_fetch
+        ),
+        test("fetches::the_leader_is_killed_during_a_fetch", fetches::the_leader_is_killed_during_a_fetch),
+        test(
+            "fetches::the_follower_is_killed_after_it_has_replaced_its_database",
+            fetches::the_follower_is_killed_after_it_has_replaced_its_database
+        ),
+        test("fetches::the_leader_changes_during_a_fetch", fetches::the_leader_changes_during_a_fetch),
+        test(
+            "fetches::a_short_or_corrupt_stream_is_discarded",
+            fetches::a_short_or_corrupt_stream_is_discarded
+        ),
+        test(
+            "fetches::a_node_does_not_start_with_the_wrong_files",
+            fetches::a_node_does_not_start_with_the_wrong_files
+        ),
+        test("fetches::the_page_has_the_recipe", fetches::the_page_has_the_recipe),
         test("groups::a_database_belongs_to_one_node", groups::a_database_belongs_to_one_node),
         test("groups::a_corrupt_database_is_rejected", groups::a_corrupt_database_is_rejected),
         test("groups::a_checkpoint_takes_little_space", groups::a_checkpoint_takes_little_space),

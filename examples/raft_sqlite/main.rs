@@ -1,0 +1,121 @@
+//! A key-value store on `RaftNode` whose state is in SQLite, and may be larger than memory. A node that is too
+//! far behind fetches the leader's database in the background. `raft/docs/database.md` has a map of the files,
+//! and commands to try.
+//!
+//! ```sh
+//! id=1 # and 2 and 3, in two more terminals
+//! cargo run --example raft_sqlite new quorate-data/sqlite-$id $id 127.0.0.1:930$id 127.0.0.1:9301,127.0.0.1:9302,127.0.0.1:9303
+//! ```
+//!
+//! The arguments after the directory are the node's id and address, the addresses of the initial members 1, 2, 3,
+//! and optionally the limit of the log in bytes. The list identifies the cluster, so it never changes. Only the
+//! first start of an initial member says `new`. Every other start says `start`, even after the directory was
+//! lost. The old process's messages must be gone by then. Peers are not authenticated, so this is for a trusted
+//! network.
+#![allow(clippy::print_stdout, clippy::print_stderr, reason = "it answers on the terminal")]
+#![allow(clippy::disallowed_methods, clippy::disallowed_types, reason = "a driver has a clock and threads")]
+#![allow(clippy::wildcard_enum_match_arm, reason = "the other events are for information")]
+
+mod database;
+mod directory;
+#[path = "../../raft/examples/driver/mod.rs"]
+mod driver;
+mod node;
+mod recipe;
+pub(crate) mod tcp;
+mod transfer;
+
+use std::collections::BTreeMap;
+use std::hash::{BuildHasher, RandomState};
+use std::net::{SocketAddr, TcpListener};
+use std::{env, path::PathBuf, process::ExitCode, str::FromStr, sync::mpsc, time::Duration};
+
+use quorate_raft::node::{Builder, NodeId, Time};
+
+use self::database::Database;
+use self::driver::Driver;
+use self::node::Node;
+use self::recipe::{Replica, Result};
+use self::tcp::{Identity, Inboxes, Tcp};
+use self::transfer::Server;
+
+const USAGE: &str = "the arguments are: new|start DIRECTORY ID ADDRESS LIST [LOG_BYTES_MAX]";
+const WAL: &str = "raft.wal";
+/// The event loop writes the database and Raft's log itself, so this must outlast their slowest writes.
+const ELECTION_TIMEOUT: Duration = Duration::from_secs(1);
+/// How many requests for a checkpoint may wait.
+const REQUESTS_MAX: usize = 8;
+
+pub(crate) struct Options {
+    is_new: bool,
+    directory: PathBuf,
+    own: Identity,
+    /// Where the node listens. That differs from its address only behind a proxy.
+    pub(crate) listen: SocketAddr,
+    builder: Builder,
+}
+
+fn main() -> ExitCode {
+    let arguments: Vec<String> = env::args().skip(1).collect();
+    let arguments: Vec<&str> = arguments.iter().map(String::as_str).collect();
+    if let Err(error) = Options::parse(&arguments).and_then(run) {
+        eprintln!("error: {error}");
+    }
+    ExitCode::FAILURE // a node runs until it fails or is killed
+}
+
+pub(crate) fn run(options: Options) -> Result<()> {
+    let Options { is_new, directory, own, listen, mut builder } = options;
+    let listener =
+        TcpListener::bind(listen).map_err(|error| format!("cannot listen on {listen}: {error}"))?;
+    let owner = format!("node {} of {}", own.id.0, own.cluster);
+    let _lock = directory::enter(&directory, &owner, is_new)
+        .map_err(|error| format!("cannot use {}: {error}", directory.display()))?;
+    transfer::delete_unfinished()?;
+
+    let seed = RandomState::new().hash_one(own.id);
+    if !is_new {
+        builder = builder.rejoin(seed);
+    }
+    let database = Database::open(&own.cluster)?;
+    let (replica, raft) = Replica::start(database, builder, driver::replay(WAL)?, seed, Time::ZERO)?;
+
+    let (requests, queue) = mpsc::sync_channel(REQUESTS_MAX);
+    let connect = |inputs| Tcp::start(own.clone(), listener, Inboxes { inputs, requests });
+    let driver = Driver::start(raft, WAL.into(), connect)?;
+
+    println!("node {} is running", own.id.0);
+    Node { own, driver, replica, server: Server::new(queue), subjects: BTreeMap::new() }.run()
+}
+
+impl Options {
+    pub(crate) fn parse(arguments: &[&str]) -> Result<Self> {
+        let [mode @ ("new" | "start"), directory, id, address, list, optional @ ..] = arguments else {
+            return Err(USAGE.into());
+        };
+        let id = parse(id, "id")?;
+        let address = parse(address, "address")?;
+        for member in list.split(',') {
+            parse::<SocketAddr>(member, "address")?;
+        }
+
+        let mut builder = Builder::new(id, (1..).map(NodeId).zip(list.split(',')))?
+            .election_timeout(ELECTION_TIMEOUT)
+            .max_message_bytes(tcp::FRAME_BYTES_MAX);
+        match optional {
+            [] => {}
+            [bytes] => {
+                let bytes = parse(bytes, "number of bytes")?;
+                builder = builder.configure(|config| config.log_bytes_max = bytes);
+            }
+            _ => return Err(USAGE.into()),
+        }
+
+        let own = Identity { cluster: (*list).to_owned(), id, address };
+        Ok(Self { is_new: *mode == "new", directory: directory.into(), own, listen: address, builder })
+    }
+}
+
+fn parse<T: FromStr>(argument: &str, what: &str) -> Result<T> {
+    Ok(argument.parse().map_err(|_| format!("{argument:?} is not a valid {what}"))?)
+}

@@ -1,0 +1,196 @@
+//! The example `raft_sqlite`: nodes fetch the database under steady writes, while processes and streams fail.
+
+mod cluster;
+mod proxy;
+
+use std::{fs, process::ExitCode};
+
+use quorate_sim::harness::Process;
+
+use self::{cluster::Cluster, proxy::Fault};
+use crate::raft_sqlite::{self, Options};
+
+const REPLACED: &str = "replaced the database";
+
+/// The first argument is the address behind the node's proxy. The others are those of the example.
+#[allow(clippy::print_stderr, reason = "it reports errors as the example's `main` does")]
+pub(crate) fn run_node(arguments: &[&str]) -> ExitCode {
+    let result = Options::parse(&arguments[1..]).and_then(|mut options| {
+        options.listen = arguments[0].parse()?;
+        raft_sqlite::run(options)
+    });
+    eprintln!("error: {}", result.unwrap_err());
+    ExitCode::FAILURE
+}
+
+/// Node 3 is down, and has missed several compactions.
+fn with_lagging_node() -> Cluster {
+    let mut cluster = Cluster::new();
+    cluster.write_until_caught_up(3);
+    cluster.kill(3);
+    cluster.overflow_log();
+    assert!(cluster.node(1).output().matches("compacted the log").count() >= 2);
+    cluster
+}
+
+/// Node 3 has a part of a checkpoint in a file, and the stream is paused.
+fn with_paused_fetch() -> Cluster {
+    let mut cluster = with_lagging_node();
+    cluster.faults.set(Fault::Pause);
+    cluster.start(3);
+
+    let has_bytes = |path| fs::metadata(path).is_ok_and(|file| file.len() > 0);
+    cluster.write_until("a partial download", |cluster| cluster.downloads(3).into_iter().any(has_bytes));
+    cluster
+}
+
+/// Asserts that the process exits at its start, with these words.
+#[track_caller]
+fn assert_rejected(cluster: &Cluster, mode: &str, id: usize, words: &str) {
+    let mut process = Process::interactive(&mut cluster.command(mode, id));
+    assert!(!process.wait().success());
+    assert!(process.output().contains(words), "{}", process.output());
+}
+
+pub(crate) fn a_follower_returns_and_a_node_joins() {
+    let mut cluster = with_lagging_node();
+    cluster.start(3);
+    cluster.write_until_logged(3, REPLACED);
+    cluster.write_until_caught_up(3);
+
+    cluster.start(4);
+    let add = format!("add 4 {}", cluster.address(4));
+    cluster.write_until("node 4 is added", |cluster| cluster.node(1).ask(&add) == "add: ok");
+    cluster.write_until_logged(4, REPLACED);
+    cluster.write_until_logged(1, "the voters are [n1, n2, n3, n4]");
+
+    // Both nodes that have fetched are needed for a majority now.
+    cluster.kill(2);
+    cluster.finish();
+}
+
+pub(crate) fn a_disk_is_lost() {
+    let mut cluster = Cluster::new();
+    cluster.overflow_log();
+    cluster.write_until_caught_up(3);
+    cluster.kill(3);
+    fs::remove_dir_all(cluster.path(3)).unwrap();
+
+    cluster.start(3);
+    cluster.write_until_logged(3, "rejoining");
+    cluster.write_until_logged(3, REPLACED);
+    cluster.finish();
+}
+
+pub(crate) fn the_follower_is_killed_during_a_fetch() {
+    let mut cluster = with_paused_fetch();
+    cluster.kill(3);
+    assert!(!cluster.downloads(3).is_empty());
+
+    cluster.faults.set(Fault::None);
+    cluster.start(3);
+    cluster.write_until_logged(3, REPLACED);
+    cluster.finish();
+}
+
+pub(crate) fn the_leader_is_killed_during_a_fetch() {
+    // The database must not fit into the buffers of the sockets, or the leader would have sent all of it.
+    let mut cluster = with_lagging_node();
+    for _ in 0..12 {
+        cluster.overflow_log();
+    }
+    cluster.faults.set(Fault::Pause);
+    cluster.start(3);
+    cluster.write_until_logged(3, "fetching a checkpoint");
+
+    // No write can be committed until node 3 has the database of the remaining node.
+    let leader = cluster.leader_of(1);
+    cluster.kill(leader);
+    cluster.contact = 3 - leader;
+    cluster.faults.set(Fault::None);
+    cluster.write_until_logged(3, REPLACED);
+    cluster.await_write();
+
+    cluster.start(leader);
+    cluster.finish();
+}
+
+pub(crate) fn the_follower_is_killed_after_it_has_replaced_its_database() {
+    let mut cluster = with_lagging_node();
+    cluster.faults.set(Fault::DropLastChunk);
+    cluster.start(3);
+    cluster.write_until_logged(3, REPLACED);
+    cluster.kill(3);
+
+    // The node restarts with its old log, and a database that is far ahead of it.
+    cluster.faults.set(Fault::None);
+    cluster.start(3);
+    cluster.finish();
+}
+
+pub(crate) fn the_leader_changes_during_a_fetch() {
+    let mut cluster = with_paused_fetch();
+    let old = cluster.leader_of(1);
+    cluster.write_until("another leader", |cluster| {
+        cluster.node(old).ask("transfer");
+        cluster.leader_of(1) != old
+    });
+
+    // The new leader compacts its log beyond the checkpoint, so the fetch must begin again.
+    cluster.overflow_log();
+    let starts = |cluster: &Cluster| cluster.node(3).output().matches("fetching a checkpoint").count();
+    cluster.write_until("another fetch", |cluster| starts(cluster) >= 2);
+
+    cluster.faults.set(Fault::None);
+    cluster.write_until_logged(3, REPLACED);
+    cluster.finish();
+}
+
+pub(crate) fn a_short_or_corrupt_stream_is_discarded() {
+    let mut cluster = with_lagging_node();
+    cluster.faults.set(Fault::Cut);
+    cluster.start(3);
+    cluster.write_until_logged(3, "it ends too early");
+
+    cluster.faults.set(Fault::Flip);
+    cluster.write_until_logged(3, "its checksum is wrong");
+    assert!(!cluster.node(3).output().contains(REPLACED));
+
+    cluster.faults.set(Fault::None);
+    cluster.write_until_logged(3, REPLACED);
+    cluster.finish();
+}
+
+pub(crate) fn a_node_does_not_start_with_the_wrong_files() {
+    let mut cluster = Cluster::new();
+    cluster.overflow_log();
+    cluster.write_until_logged(3, "compacted the log");
+    cluster.kill(3);
+    assert_rejected(&cluster, "new", 3, "restart a node with `start`");
+
+    let own = cluster.path(3);
+    let other = cluster.path(4);
+    fs::rename(&own, &other).unwrap();
+    assert_rejected(&cluster, "start", 4, "it belongs to \"node 3 of");
+
+    fs::create_dir(&own).unwrap();
+    fs::rename(other.join("raft.wal"), own.join("raft.wal")).unwrap();
+    assert_rejected(&cluster, "start", 3, "the database ends at index 0, but must have reached");
+
+    fs::rename(own.join("raft.wal"), cluster.path(0)).unwrap();
+    fs::remove_dir_all(&own).unwrap();
+    fs::rename(&other, &own).unwrap();
+    assert_rejected(&cluster, "start", 3, "the WAL is lost, but the database is not");
+
+    // None of these starts has harmed the files.
+    fs::rename(cluster.path(0), own.join("raft.wal")).unwrap();
+    cluster.start(3);
+    cluster.finish();
+}
+
+pub(crate) fn the_page_has_the_recipe() {
+    let recipe = include_str!("../../raft_sqlite/recipe.rs");
+    let (_, code) = recipe.split_once("\n\n").unwrap();
+    let page = include_str!("../../../raft/docs/database.md");
+    assert!(page.contains(&format!("```rust\n{code}```\n")), "copy recipe.rs into raft/docs/database.md");
+}

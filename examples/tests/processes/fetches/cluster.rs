@@ -1,0 +1,201 @@
+//! Processes of `raft_sqlite` behind proxies, and a client that writes whenever a test waits.
+
+use std::{
+    collections::BTreeMap,
+    fs,
+    path::PathBuf,
+    process::{Command, Stdio},
+    time::Duration,
+};
+
+use quorate_sim::{
+    harness::{Process, child, eventually},
+    ports::free_addresses,
+};
+use rusqlite::{Connection, OpenFlags};
+use tempfile::TempDir;
+
+use super::proxy::{self, Faults};
+
+/// A node compacts its log when that has about half of this size.
+const LOG_BYTES_MAX: usize = 256 << 10;
+const LARGE_VALUE_BYTES: usize = 16 << 10;
+
+/// The version and the value of each key.
+type Rows = BTreeMap<String, (u64, String)>;
+
+/// The nodes 1 to 3 are the initial members, and node 4 can join.
+pub(super) struct Cluster {
+    pub(super) faults: Faults,
+    /// The node to which the client writes.
+    pub(super) contact: usize,
+    nodes: BTreeMap<usize, Process>,
+    listen: [String; 4],
+    proxies: [String; 4],
+    writes: u64,
+    acknowledged: BTreeMap<String, String>,
+    directory: TempDir,
+}
+
+impl Cluster {
+    /// Starts the initial members.
+    pub(super) fn new() -> Self {
+        let faults = Faults::default();
+        let listen = free_addresses();
+        let proxies = listen.each_ref().map(|target| proxy::start(target, &faults));
+        let mut cluster = Self {
+            faults,
+            contact: 1,
+            nodes: BTreeMap::new(),
+            listen,
+            proxies,
+            writes: 0,
+            acknowledged: BTreeMap::new(),
+            directory: tempfile::tempdir().unwrap(),
+        };
+
+        for id in 1..=3 {
+            cluster.launch("new", id);
+        }
+        cluster.await_write();
+        cluster
+    }
+
+    pub(super) fn command(&self, mode: &str, id: usize) -> Command {
+        let mut command = child("fetches");
+        command.args([&self.listen[id - 1], mode]).arg(self.path(id)).arg(id.to_string());
+        command.args([self.address(id), &self.proxies[..3].join(","), &LOG_BYTES_MAX.to_string()]);
+        command.stderr(Stdio::piped());
+        command
+    }
+
+    pub(super) fn start(&mut self, id: usize) {
+        self.launch("start", id);
+    }
+
+    fn launch(&mut self, mode: &str, id: usize) {
+        let (process, _) = Process::server(&mut self.command(mode, id));
+        self.nodes.insert(id, process);
+    }
+
+    pub(super) fn kill(&mut self, id: usize) {
+        self.nodes.remove(&id).unwrap().kill();
+    }
+
+    pub(super) fn node(&self, id: usize) -> &Process {
+        &self.nodes[&id]
+    }
+
+    pub(super) fn address(&self, id: usize) -> &str {
+        &self.proxies[id - 1]
+    }
+
+    pub(super) fn path(&self, id: usize) -> PathBuf {
+        self.directory.path().join(id.to_string())
+    }
+
+    /// The latest leader that this node has reported.
+    pub(super) fn leader_of(&self, id: usize) -> usize {
+        let output = self.node(id).output();
+        let leader = output.lines().rev().find_map(|line| line.strip_prefix("the leader is n"));
+        leader.unwrap().parse().unwrap()
+    }
+
+    /// The files of this node's unfinished downloads.
+    pub(super) fn downloads(&self, id: usize) -> Vec<PathBuf> {
+        let entries = fs::read_dir(self.path(id)).unwrap().map(Result::unwrap);
+        let downloads = entries.filter(|entry| entry.file_name().to_string_lossy().starts_with("fetch-"));
+        downloads.map(|entry| entry.path()).collect()
+    }
+
+    /// Sets a new key. Returns whether that was acknowledged.
+    fn write(&mut self, value_bytes: usize) -> bool {
+        self.writes += 1;
+        let key = format!("key-{:06}", self.writes);
+        let value = format!("{:0>value_bytes$}", self.writes);
+
+        let outcome = self.node(self.contact).ask(&format!("put {key} {value}"));
+        let is_acknowledged = outcome == format!("{key}: ok");
+        if is_acknowledged {
+            self.acknowledged.insert(key, value);
+        }
+        is_acknowledged
+    }
+
+    pub(super) fn await_write(&mut self) {
+        eventually("an acknowledged write", || self.write(10).then_some(()));
+    }
+
+    /// Writes three times the limit of the log. So every running node compacts it several times.
+    pub(super) fn overflow_log(&mut self) {
+        for _ in 0..3 * LOG_BYTES_MAX / LARGE_VALUE_BYTES {
+            eventually("an acknowledged write", || self.write(LARGE_VALUE_BYTES).then_some(()));
+        }
+    }
+
+    #[track_caller]
+    pub(super) fn write_until(&mut self, what: &str, is_done: impl Fn(&Self) -> bool) {
+        eventually(what, || {
+            self.write(10);
+            is_done(self).then_some(())
+        });
+    }
+
+    #[track_caller]
+    pub(super) fn write_until_logged(&mut self, id: usize, words: &str) {
+        self.write_until(words, |cluster| cluster.node(id).output().contains(words));
+    }
+
+    /// Writes until this node serves a linearizable read, which must return the latest earlier write.
+    pub(super) fn write_until_caught_up(&mut self, id: usize) {
+        assert_ne!(id, self.contact, "the outcomes of the read and of the writes would mix");
+        self.await_write();
+        let (key, value) = self.acknowledged.last_key_value().unwrap();
+        let read = format!("get {key}");
+        let expected = format!("{key} = {value}");
+
+        self.node(id).send(&read);
+        self.write_until("the node catches up", |cluster| {
+            let node = cluster.node(id);
+            let Some(outcome) = node.line_within(Duration::ZERO) else { return false };
+            if outcome.contains(": rejected") {
+                node.send(&read);
+                return false;
+            }
+            assert_eq!(outcome, expected);
+            true
+        });
+    }
+
+    /// Checks that the databases of all running nodes become equal, that they have each acknowledged write exactly
+    /// once, and that no download remains.
+    pub(super) fn finish(mut self) {
+        let ids: Vec<usize> = self.nodes.keys().copied().collect();
+        for id in &ids {
+            if *id != self.contact {
+                self.write_until_caught_up(*id);
+            }
+        }
+        self.write_until("no download remains", |it| ids.iter().all(|id| it.downloads(*id).is_empty()));
+        self.await_write();
+
+        let rows = eventually("equal databases", || {
+            let rows = self.rows(self.contact);
+            ids.iter().all(|id| self.rows(*id) == rows).then_some(rows)
+        });
+        for (key, value) in &self.acknowledged {
+            assert!(rows.get(key) == Some(&(1, value.clone())), "{key} is lost, or was applied twice");
+        }
+    }
+
+    fn rows(&self, id: usize) -> Rows {
+        let path = self.path(id).join("state.sqlite");
+        let sql = Connection::open_with_flags(path, OpenFlags::SQLITE_OPEN_READ_ONLY).unwrap();
+        let integrity: String = sql.query_row("PRAGMA integrity_check", [], |row| row.get(0)).unwrap();
+        assert_eq!(integrity, "ok");
+
+        let mut query = sql.prepare("SELECT key, version, value FROM pairs").unwrap();
+        let rows = query.query_map([], |row| Ok((row.get(0)?, (row.get(1)?, row.get(2)?)))).unwrap();
+        rows.map(Result::unwrap).collect()
+    }
+}
