@@ -28,6 +28,23 @@ jobs:
       - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal --component clippy,rustfmt --no-self-update
       - run: bash .ci/check
 
+  # The steps of `.ci/run` that guard the protocols and the pages. They need no root.
+  protocols:
+    strategy:
+      fail-fast: false
+      matrix:
+        steps: [full-protocols, mutants, links test-lists pages]
+    runs-on: ubuntu-latest
+    timeout-minutes: 90
+    env:
+      RUSTUP_TOOLCHAIN: 1.95.0
+    steps:
+      - uses: actions/checkout@v4
+      - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal --no-self-update
+      - if: contains(fromJSON('["full-protocols", "mutants"]'), matrix.steps)
+        run: cargo install --locked cargo-nextest --version 0.9.143
+      - run: .ci/run ${{ matrix.steps }}
+
   advisories:
     runs-on: ubuntu-latest
     timeout-minutes: 10
