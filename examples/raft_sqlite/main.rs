@@ -16,21 +16,21 @@
 #![allow(clippy::disallowed_methods, clippy::disallowed_types, reason = "a driver has a clock and threads")]
 #![allow(clippy::wildcard_enum_match_arm, reason = "the other events are for information")]
 
-mod database;
+pub(crate) mod database;
 mod directory;
 #[path = "../../raft/examples/driver/mod.rs"]
 mod driver;
 mod node;
-mod recipe;
+pub(crate) mod recipe;
 pub(crate) mod tcp;
-mod transfer;
+pub(crate) mod transfer;
 
 use std::collections::BTreeMap;
 use std::hash::{BuildHasher, RandomState};
 use std::net::{SocketAddr, TcpListener};
 use std::{env, path::PathBuf, process::ExitCode, str::FromStr, sync::mpsc, time::Duration};
 
-use quorate_raft::node::{Builder, NodeId, Time};
+use quorate_raft::node::{Builder, Image, NodeId, Time};
 
 use self::database::Database;
 use self::driver::Driver;
@@ -43,6 +43,8 @@ const USAGE: &str = "the arguments are: new|start DIRECTORY ID ADDRESS LIST [LOG
 const WAL: &str = "raft.wal";
 /// The event loop writes the database and Raft's log itself, so this must outlast their slowest writes.
 const ELECTION_TIMEOUT: Duration = Duration::from_secs(1);
+/// The log is in memory. A leader can hold twice this much while a follower catches up.
+const LOG_BYTES_MAX: usize = 128 << 20;
 /// How many requests for a checkpoint may wait.
 const REQUESTS_MAX: usize = 8;
 
@@ -99,17 +101,19 @@ impl Options {
             parse::<SocketAddr>(member, "address")?;
         }
 
-        let mut builder = Builder::new(id, (1..).map(NodeId).zip(list.split(',')))?
-            .election_timeout(ELECTION_TIMEOUT)
-            .max_message_bytes(tcp::FRAME_BYTES_MAX);
-        match optional {
-            [] => {}
-            [bytes] => {
-                let bytes = parse(bytes, "number of bytes")?;
-                builder = builder.configure(|config| config.log_bytes_max = bytes);
-            }
+        let log_bytes_max = match optional {
+            [] => LOG_BYTES_MAX,
+            [bytes] => parse(bytes, "number of bytes")?,
             _ => return Err(USAGE.into()),
-        }
+        };
+
+        let builder = Builder::new(id, (1..).map(NodeId).zip(list.split(',')))?
+            .election_timeout(ELECTION_TIMEOUT)
+            .max_message_bytes(tcp::FRAME_BYTES_MAX)
+            .configure(|config| config.log_bytes_max = log_bytes_max);
+
+        // Invalid settings must fail before `new` has filled the directory.
+        builder.clone().start(Image::default(), 0, Time::ZERO)?;
 
         let own = Identity { cluster: (*list).to_owned(), id, address };
         Ok(Self { is_new: *mode == "new", directory: directory.into(), own, listen: address, builder })

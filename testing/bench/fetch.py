@@ -10,6 +10,7 @@ import argparse
 import os
 import queue
 import shutil
+import signal
 import sqlite3
 import subprocess
 import sys
@@ -28,8 +29,8 @@ RSS_MB_MAX = 400
 COPIES_MAX = 3
 VALUE_BYTES = 10_000
 WRITES_PER_SECOND = 200
-# More than a compaction removes and `log_keep_entries` keeps, together.
-MISSED_MB = 150
+# More than the leader keeps for a follower, and the log between two compactions, together.
+MISSED_MB = 250
 # How many writes of a bulk load are in flight.
 WINDOW = 200
 TIMEOUT_SECONDS = 120
@@ -246,6 +247,7 @@ def main() -> None:
     if not arguments.program.is_file() or not arguments.directory.is_dir():
         parser.error(f"the file {arguments.program} and the directory {arguments.directory} must exist")
 
+    signal.signal(signal.SIGTERM, signal.default_int_handler)  # stop the nodes and delete their data
     addresses = free_addresses(3)
     with tempfile.TemporaryDirectory(dir=arguments.directory) as directory, ExitStack() as stack:
         nodes = []

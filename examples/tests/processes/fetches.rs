@@ -1,11 +1,12 @@
 //! The example `raft_sqlite`: nodes fetch the database under steady writes, while processes and streams fail.
 
+pub(crate) mod checkpoint;
 mod cluster;
 mod proxy;
 
 use std::{fs, process::ExitCode};
 
-use quorate_sim::harness::Process;
+use quorate_sim::harness::{Process, child};
 
 use self::{cluster::Cluster, proxy::Fault};
 use crate::raft_sqlite::{self, Options};
@@ -136,7 +137,8 @@ pub(crate) fn the_leader_changes_during_a_fetch() {
         cluster.leader_of(1) != old
     });
 
-    // The new leader compacts its log beyond the checkpoint, so the fetch must begin again.
+    // The new leader compacts its log beyond the checkpoint, so the fetch must begin again. The paused
+    // stream also times out sooner or later: only the simulation shows that the node does not wait for that.
     cluster.overflow_log();
     let starts = |cluster: &Cluster| cluster.node(3).output().matches("fetching a checkpoint").count();
     cluster.write_until("another fetch", |cluster| starts(cluster) >= 2);
@@ -186,6 +188,34 @@ pub(crate) fn a_node_does_not_start_with_the_wrong_files() {
     fs::rename(cluster.path(0), own.join("raft.wal")).unwrap();
     cluster.start(3);
     cluster.finish();
+}
+
+pub(crate) fn invalid_arguments_leave_no_directory() {
+    let directory = tempfile::tempdir().unwrap();
+    let address = "127.0.0.1:0";
+    for (rest, words) in [
+        (&["1", address, address, "10"][..], "log_bytes_max"),
+        (&["one", address, address], "is not a valid id"),
+        (&["1", address, "a,b"], "is not a valid address"),
+        (&["1", address], "the arguments are"),
+    ] {
+        let mut command = child("fetches");
+        command.args([address, "new", "data"]).args(rest).current_dir(&directory);
+        let mut process = Process::start(command);
+
+        assert!(!process.wait().success());
+        assert!(process.output().contains(words), "{}", process.output());
+        assert!(!directory.path().join("data").exists());
+    }
+}
+
+pub(crate) fn a_checkpoint_stays_unchanged_until_the_database_is_replaced() {
+    let directory = tempfile::tempdir().unwrap();
+    let mut command = child("checkpoint");
+    command.current_dir(&directory);
+
+    let mut process = Process::start(command);
+    assert!(process.wait().success(), "{}", process.output());
 }
 
 pub(crate) fn the_page_has_the_recipe() {

@@ -55,6 +55,7 @@ use quorate_sim::{
 };
 
 fn main() -> ExitCode {
+    run_if_child("checkpoint", fetches::checkpoint::check);
     run_if_child("fetches", fetches::run_node);
     run_if_child("groups", groups::run_node);
     run_if_child("long groups", groups::run_node_with_long_logs);
@@ -84,6 +85,11 @@ fn main() -> ExitCode {
         test(
             "fetches::a_node_does_not_start_with_the_wrong_files",
             fetches::a_node_does_not_start_with_the_wrong_files
+        ),
+        test("fetches::invalid_arguments_leave_no_directory", fetches::invalid_arguments_leave_no_directory),
+        test(
+            "fetches::a_checkpoint_stays_unchanged_until_the_database_is_replaced",
+            fetches::a_checkpoint_stays_unchanged_until_the_database_is_replaced
         ),
         test("fetches::the_page_has_the_recipe", fetches::the_page_has_the_recipe),
         test("groups::a_database_belongs_to_one_node", groups::a_database_belongs_to_one_node),

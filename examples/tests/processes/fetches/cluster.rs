@@ -97,8 +97,8 @@ impl Cluster {
     /// The latest leader that this node has reported.
     pub(super) fn leader_of(&self, id: usize) -> usize {
         let output = self.node(id).output();
-        let leader = output.lines().rev().find_map(|line| line.strip_prefix("the leader is n"));
-        leader.unwrap().parse().unwrap()
+        let mut leaders = output.lines().rev().filter_map(|line| line.strip_prefix("the leader is n"));
+        leaders.find_map(|leader| leader.parse().ok()).unwrap() // the last line may be incomplete
     }
 
     /// The files of this node's unfinished downloads.

@@ -1,0 +1,77 @@
+//! The checkpoints of `raft_sqlite`'s database, without Raft. The database is in the current directory, so this
+//! runs in a process of its own.
+
+use std::{
+    fs,
+    io::Read as _,
+    net::{TcpListener, TcpStream},
+    sync::mpsc,
+};
+
+use quorate_raft::node::Bytes;
+use quorate_sim::harness::eventually;
+
+use crate::raft_sqlite::{
+    database::{self, Database},
+    recipe::{Database as _, Fetch as _, FetchState},
+    transfer::{Download, Server},
+};
+
+/// Twice what SQLite keeps in its log before it writes to the main file.
+const BYTES_PER_ROUND: usize = 8 << 20;
+
+fn set_all_keys(database: &mut Database, letter: &str) {
+    for key in 0..8 {
+        let proposal = database::put(&key.to_string(), &letter.repeat(BYTES_PER_ROUND / 8)).unwrap();
+        database.apply(&[&proposal], database.applied().next()).unwrap();
+    }
+}
+
+fn download(database: &mut Database) -> Download {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let address = listener.local_addr().unwrap();
+    let mut download = Download::start(move || TcpStream::connect(address));
+
+    let (requests, queue) = mpsc::channel();
+    requests.send(listener.accept().unwrap().0).unwrap();
+    let mut server = Server::new(queue);
+    server.poll(|| database.checkpoint());
+
+    eventually("the download", || matches!(download.state(), FetchState::Complete(_)).then_some(()));
+    eventually("the end of the upload", || (!server.is_busy()).then_some(()));
+    download
+}
+
+pub(crate) fn check(_: &[&str]) {
+    let mut database = Database::open("cluster").unwrap();
+    database.apply(&[&Bytes::from_static(&[0xff])], database.applied().next()).unwrap(); // not a `put`
+    set_all_keys(&mut database, "a");
+    let first = download(&mut database);
+    let first_applied = database.applied();
+
+    // Later writes do not change a checkpoint.
+    set_all_keys(&mut database, "b");
+    let mut checkpoint = database.checkpoint().unwrap();
+    let expected = fs::read("state.sqlite").unwrap();
+    set_all_keys(&mut database, "c");
+    database.sync().unwrap();
+
+    let mut content = Vec::new();
+    checkpoint.content.read_to_end(&mut content).unwrap();
+    assert!(content == expected, "the checkpoint is torn");
+    drop(checkpoint);
+
+    // Replacing the database ends a checkpoint, and leaves nothing of the old database.
+    let mut checkpoint = database.checkpoint().unwrap();
+    set_all_keys(&mut database, "d");
+    database.replace(first).unwrap();
+
+    let error = checkpoint.content.read(&mut [0]).unwrap_err();
+    assert_eq!(error.to_string(), "the database has been replaced");
+    assert_eq!(database.applied(), first_applied);
+    assert!(database.get("7").unwrap().unwrap().starts_with('a'));
+
+    drop(database);
+    let error = Database::open("other").err().unwrap();
+    assert_eq!(error.to_string(), "state.sqlite belongs to the cluster \"cluster\"");
+}
