@@ -55,7 +55,7 @@ fn a_state_of_any_size_reaches_a_restarted_node_and_a_late_one() {
     for length in [0, 1, CHUNK_BYTES, CHUNK_BYTES + 1, 10 * CHUNK_BYTES] {
         let state: Vec<u8> = (0..).take(length).collect();
         let mut lab = lab();
-        let mut applied = Applied::default();
+        let mut applied = Applied::new(lab.node(NODE).unwrap());
         handle(&mut lab, NODE, &mut applied);
 
         let command = lab.node(NODE).unwrap().compact_command(&applied, state.clone()).unwrap();
@@ -64,8 +64,8 @@ fn a_state_of_any_size_reaches_a_restarted_node_and_a_late_one() {
         lab.crash(IDS[1]);
 
         for id in [NODE, IDS[2]] {
-            let mut applied = Applied::default();
             lab.start(id, config(id)).unwrap();
+            let mut applied = Applied::new(lab.node(id).unwrap());
             lab.run(3 * SECOND);
             assert_eq!(handle(&mut lab, id, &mut applied).as_ref(), Some(&state), "{id}");
             assert_eq!(upto(&lab, id, &applied), Ok(Index(2)));
@@ -76,7 +76,7 @@ fn a_state_of_any_size_reaches_a_restarted_node_and_a_late_one() {
 #[test]
 fn a_state_is_rejected_while_entries_wait_for_the_application() {
     let mut lab = lab();
-    let mut applied = Applied::default();
+    let mut applied = Applied::new(lab.node(NODE).unwrap());
     assert_eq!(upto(&lab, NODE, &applied), Err(Index::ZERO));
     handle(&mut lab, NODE, &mut applied);
     assert_eq!(upto(&lab, NODE, &applied), Ok(Index(2)));
@@ -86,10 +86,32 @@ fn a_state_is_rejected_while_entries_wait_for_the_application() {
     assert_eq!(upto(&lab, NODE, &applied), Err(Index(2)));
     handle(&mut lab, NODE, &mut applied);
     assert_eq!(upto(&lab, NODE, &applied), Ok(Index(3)));
+}
 
-    // The node starts again from an empty state, but the caller has kept its `Applied`.
+/// The application has emptied its state, and the replayed entries still wait for it.
+#[test]
+pub(crate) fn an_applied_of_an_earlier_start_is_rejected() {
+    let mut lab = lab();
+    let mut applied = Applied::new(lab.node(NODE).unwrap());
+    handle(&mut lab, NODE, &mut applied);
+    assert_eq!(upto(&lab, NODE, &applied), Ok(Index(2)));
+
     lab.start(NODE, config(NODE)).unwrap();
-    assert_eq!(upto(&lab, NODE, &applied), Err(Index(3)));
+    lab.run(3 * SECOND);
+    assert_eq!(lab.node(NODE).unwrap().status().delivered, Index(2));
+    assert_eq!(upto(&lab, NODE, &applied), Err(Index::ZERO));
+}
+
+#[test]
+pub(crate) fn a_state_that_has_missed_an_event_is_rejected() {
+    let mut lab = lab();
+    let mut applied = Applied::new(lab.node(NODE).unwrap());
+    lab.take_events();
+
+    lab.submit(NODE, Command::Propose("c".into()));
+    lab.run(SECOND);
+    handle(&mut lab, NODE, &mut applied);
+    assert_eq!(upto(&lab, NODE, &applied), Err(Index::ZERO));
 }
 
 #[test]
@@ -98,8 +120,8 @@ fn a_stored_state_is_compacted_without_a_delivery_since_the_start() {
     lab.start(NODE, Config { applied: Index(2), ..config(NODE) }).unwrap();
     lab.run(SECOND);
 
-    let mut applied = Applied::default();
+    let mut applied = Applied::new(lab.node(NODE).unwrap());
     handle(&mut lab, NODE, &mut applied);
-    assert_eq!(applied, Applied::default());
+    assert_eq!(applied, Applied::new(lab.node(NODE).unwrap()));
     assert_eq!(upto(&lab, NODE, &applied), Ok(Index(2)));
 }

@@ -8,6 +8,8 @@ extern crate quorate_subjects_mutants as quorate_subjects;
 #[allow(deprecated, reason = "`Command::ChangeVoters` must keep working")]
 mod log_scenarios;
 
+#[path = "../../tests/applied.rs"]
+mod applied;
 #[path = "../../../testing/subjects/tests/logs/large_commands.rs"]
 mod large_commands;
 #[path = "../../../testing/subjects/tests/logs/links.rs"]
