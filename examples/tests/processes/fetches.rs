@@ -6,7 +6,10 @@ mod proxy;
 
 use std::{fs, process::ExitCode};
 
-use quorate_sim::harness::{Process, child};
+use quorate_sim::{
+    harness::{Process, child},
+    ports::free_addresses,
+};
 
 use self::{cluster::Cluster, proxy::Fault};
 use crate::raft_sqlite::{self, Options};
@@ -188,6 +191,28 @@ pub(crate) fn a_node_does_not_start_with_the_wrong_files() {
     fs::rename(cluster.path(0), own.join("raft.wal")).unwrap();
     cluster.start(3);
     cluster.finish();
+}
+
+/// Both clusters have one node and the same name.
+pub(crate) fn a_leader_with_the_database_of_an_earlier_cluster_stops() {
+    let directory = tempfile::tempdir().unwrap();
+    let [address] = free_addresses();
+    let start = |mode: &str, name: &str| {
+        let mut command = child("fetches");
+        command.args([&address, mode, name, "1", &address, &address]).current_dir(&directory);
+        Process::server(&mut command).0
+    };
+    for (name, writes) in [("earlier", 20), ("later", 1)] {
+        let node = start("new", name);
+        for _ in 0..writes {
+            assert_eq!(node.ask("put key value"), "key: ok");
+        }
+    }
+
+    fs::rename(directory.path().join("later/raft.wal"), directory.path().join("earlier/raft.wal")).unwrap();
+    let mut node = start("start", "earlier");
+    assert!(!node.wait().success());
+    assert!(node.output().contains("the database is ahead of the leader's log"), "{}", node.output());
 }
 
 pub(crate) fn invalid_arguments_leave_no_directory() {

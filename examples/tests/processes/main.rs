@@ -91,6 +91,10 @@ fn main() -> ExitCode {
             "fetches::a_checkpoint_stays_unchanged_until_the_database_is_replaced",
             fetches::a_checkpoint_stays_unchanged_until_the_database_is_replaced
         ),
+        test(
+            "fetches::a_leader_with_the_database_of_an_earlier_cluster_stops",
+            fetches::a_leader_with_the_database_of_an_earlier_cluster_stops
+        ),
         test("fetches::the_page_has_the_recipe", fetches::the_page_has_the_recipe),
         test("groups::a_database_belongs_to_one_node", groups::a_database_belongs_to_one_node),
         test("groups::a_corrupt_database_is_rejected", groups::a_corrupt_database_is_rejected),
