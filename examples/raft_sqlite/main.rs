@@ -42,7 +42,9 @@ use self::transfer::Server;
 const USAGE: &str = "the arguments are: new|start DIRECTORY ID ADDRESS LIST [LOG_BYTES_MAX]";
 const WAL: &str = "raft.wal";
 /// The event loop writes the database and Raft's log itself, so this must outlast their slowest writes.
-const ELECTION_TIMEOUT: Duration = Duration::from_secs(1);
+const ELECTION_TIMEOUT: Duration = Duration::from_secs(3);
+/// A short one ends a fetch sooner, because the leader retransmits its snapshot at heartbeats.
+const HEARTBEAT: Duration = Duration::from_millis(100);
 /// The log is in memory. A leader can hold twice this much while a follower catches up.
 const LOG_BYTES_MAX: usize = 128 << 20;
 /// How many requests for a checkpoint may wait.
@@ -54,7 +56,7 @@ pub(crate) struct Options {
     own: Identity,
     /// Where the node listens. That differs from its address only behind a proxy.
     pub(crate) listen: SocketAddr,
-    builder: Builder,
+    pub(crate) builder: Builder,
 }
 
 fn main() -> ExitCode {
@@ -110,7 +112,10 @@ impl Options {
         let builder = Builder::new(id, (1..).map(NodeId).zip(list.split(',')))?
             .election_timeout(ELECTION_TIMEOUT)
             .max_message_bytes(tcp::FRAME_BYTES_MAX)
-            .configure(|config| config.log_bytes_max = log_bytes_max);
+            .configure(|config| {
+                config.heartbeat = HEARTBEAT;
+                config.log_bytes_max = log_bytes_max;
+            });
 
         // Invalid settings must fail before `new` has filled the directory.
         builder.clone().start(Image::default(), 0, Time::ZERO)?;

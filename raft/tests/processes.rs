@@ -5,7 +5,7 @@
 #[path = "../examples/raft_files/main.rs"]
 mod raft_files;
 #[path = "../examples/raft_udp.rs"]
-mod udp;
+mod raft_udp;
 
 use std::{
     fs,
@@ -24,7 +24,7 @@ use quorate_sim::{
 };
 
 fn main() -> ExitCode {
-    run_if_child("example", |_| udp::main());
+    run_if_child("example", |_| raft_udp::main());
     run_if_child("files", |_| raft_files::main());
     run_tests!([
         test("the_sum_survives_kills_snapshots_and_a_replaced_member", the_sum_survives),

@@ -174,6 +174,7 @@ def run_round(client: Client, follower: Node, loses_disk: bool) -> float:
 
     megabytes = source.stat().st_size / 10**6
     client.slowest = 0.0
+    failed_before = len(client.failures)
     with client.steady_writes():
         began = time.monotonic()
         follower.start("start")
@@ -183,7 +184,8 @@ def run_round(client: Client, follower: Node, loses_disk: bool) -> float:
     if not follower.logged("replaced the database"):
         sys.exit("The follower has caught up without a fetch.")
     case = "has lost its disk" if loses_disk else "was down"
-    print(f"| {case} | {megabytes:.0f} | {copy:.1f} | {seconds:.1f} | {seconds / copy:.1f} | {client.slowest:.2f} |", flush=True)
+    times = f"{copy:.1f} | {seconds:.1f} | {seconds / copy:.1f} | {client.slowest:.2f}"
+    print(f"| {case} | {megabytes:.0f} | {times} | {len(client.failures) - failed_before} |", flush=True)
     return seconds / copy
 
 
@@ -205,7 +207,7 @@ def measure(nodes: list[Node], megabytes: int, rounds: int) -> list[str]:
     client = Client(leader)
     client.load(megabytes)
 
-    print("| the follower | database, MB | copy, s | catching up, s | ratio | slowest write, s |\n|---|---|---|---|---|---|")
+    print("| the follower | database, MB | copy, s | catching up, s | ratio | slowest write, s | failed writes |\n|---|---|---|---|---|---|---|")
     ratios = []
     for number in range(rounds):
         for follower in followers:
@@ -220,7 +222,7 @@ def measure(nodes: list[Node], megabytes: int, rounds: int) -> list[str]:
     print("\n| node | peak RSS, MB | contents |\n|---|---|---|")
     for node, content in zip(nodes, found, strict=True):
         print(f"| {node.number}{', the leader' if node is leader else ''} | {node.earlier_peak_mb:.0f} | {content} |")
-    print(f"\n{len(client.failures)} of {len(client.began)} writes failed.")
+    print(f"\n{len(client.failures)} of {len(client.began)} writes failed, including those of the bulk loads.")
 
     problems = {
         f"Writes have failed: {set(client.failures)}": bool(client.failures),
@@ -241,7 +243,7 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("program", type=Path, help="the built example")
     parser.add_argument("--megabytes", type=positive, default=2000, help="the data before the first round")
-    parser.add_argument("--rounds", type=positive, default=4)
+    parser.add_argument("--rounds", type=positive, default=2)
     parser.add_argument("--directory", type=Path, default=Path("target"), help="where the data is kept during the run")
     arguments = parser.parse_args()
     if not arguments.program.is_file() or not arguments.directory.is_dir():

@@ -4,7 +4,7 @@ pub(crate) mod checkpoint;
 mod cluster;
 mod proxy;
 
-use std::{fs, process::ExitCode};
+use std::{fs, process::ExitCode, time::Duration};
 
 use quorate_sim::{
     harness::{Process, child},
@@ -21,6 +21,7 @@ const REPLACED: &str = "replaced the database";
 pub(crate) fn run_node(arguments: &[&str]) -> ExitCode {
     let result = Options::parse(&arguments[1..]).and_then(|mut options| {
         options.listen = arguments[0].parse()?;
+        options.builder = options.builder.election_timeout(Duration::from_secs(1)); // the databases are small
         raft_sqlite::run(options)
     });
     eprintln!("error: {}", result.unwrap_err());
