@@ -328,7 +328,13 @@ where
         let changes = self.plan.changes().iter();
         let names: BTreeSet<_> = changes.flat_map(|change| change.old().iter().chain(change.new())).collect();
         let has_outage = self.rng.below(2) == 0;
-        self.dead = names.into_iter().filter(|_| has_outage && self.rng.below(3) == 0).cloned().collect();
+
+        self.dead.clear();
+        for name in names {
+            if has_outage && self.rng.below(3) == 0 {
+                self.dead.push(name.clone());
+            }
+        }
 
         let plan = self.plan.clone();
         let schedule = self.schedule(&plan);
