@@ -40,6 +40,9 @@ impl Subject for Cluster {
 
     /// All nodes are healed. Figure 2 has neither pre-vote nor check-quorum, so a node with broken links could keep
     /// deposing leaders, or keep its followers in an old term.
+    ///
+    /// So this simulation does not check that a majority makes progress and agrees on a term while a minority stays down
+    /// or partitioned. It checks the safety invariants during all faults.
     fn core(&self, _: &Plan, healthy: NodeSet, _: &mut Rng) -> NodeSet {
         healthy
     }
