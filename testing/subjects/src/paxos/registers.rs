@@ -41,6 +41,7 @@ use crate::{
 pub struct Cluster;
 
 const KEYS: u64 = 2;
+const OUTCOME_TIMEOUT: Duration = Duration::from_millis(1_500);
 
 impl Subject for Cluster {
     type Machine = Registers;
@@ -53,7 +54,7 @@ impl Subject for Cluster {
         Config {
             resend_after: Duration::from_millis(150),
             backoff: Duration::from_millis(30),
-            outcome_timeout: Duration::from_millis(1_500),
+            outcome_timeout: OUTCOME_TIMEOUT,
             key_bytes_max: 8,
             value_bytes_max: 8,
             registers_max: pick([1, 2, 100]),
@@ -186,11 +187,13 @@ const MARKS: &[&str] = &[
 
 /// The simulator's random fault schedules, half of them with many short faults.
 pub fn plan(seed: u64) -> Plan {
-    let bounds = Bounds { commands_max: 60, ..Bounds::default() };
-    if seed % 2 == 0 {
-        return generate::mix(seed, &bounds);
-    }
-    generate::mix(seed, &Bounds { commands_max: bounds.commands_max, ..plans::churn() })
+    let faults = if seed % 2 == 0 { Bounds::default() } else { plans::churn() };
+    let mut plan = generate::mix(seed, &Bounds { commands_max: 60, ..faults });
+
+    // Each edge case is submitted after an outcome, and times out if a majority has no slot for its register.
+    // So the clients can be busy for this long after the faults have ended.
+    plan.liveness += OUTCOME_TIMEOUT * u32::from(edges::per_node(&plan));
+    plan
 }
 
 /// The specification of registers with versions, as `quorate_paxos::registers` promises it.
