@@ -259,3 +259,29 @@ impl Search {
 const fn is_probe(message: &Message) -> bool {
     matches!(message.body, Body::Ping(_))
 }
+
+/// No peer responds, so the node's health is poor, and its first suspicion lasts as long as the group's size allows.
+#[test]
+fn the_model_extends_an_overdue_suspicion_when_the_group_grows() {
+    let mut search = Search::new(1, Builder::lan(OWN, address(OWN.0, 1)).config().clone());
+    let mut joining = search.peers.split_off(40);
+    search.introduce_peers();
+    search.idle(2);
+    let suspect = search.node.gossip().suspects().next().expect("a suspect").id;
+    let is_suspected = |search: &Search| search.node.gossip().suspects().any(|member| member.id == suspect);
+
+    // The longest timeout of 41 nodes, 108 s, ends during a freeze. Then the node sends the first of its final pings.
+    search.idle(70);
+    search.now += search.config.probe_every * 40;
+    search.wait(10);
+
+    // That of 81 nodes is 126 s.
+    joining.truncate(40);
+    search.peers.append(&mut joining);
+    search.introduce_peers();
+    search.idle(10);
+    assert!(is_suspected(&search), "the timeout has not grown");
+
+    search.idle(10);
+    assert!(!is_suspected(&search), "the suspicion has outlasted the longer timeout");
+}

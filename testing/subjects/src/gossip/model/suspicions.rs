@@ -61,7 +61,13 @@ impl Suspicions {
         // The process examines an extended suspicion once per probe interval.
         let limit = suspicion_max(self.min, self.nodes_max) + self.probe_every;
         for (id, since) in members.suspected_since() {
-            let first = Overdue { since, timeouts: 0, next_at: since + limit };
+            if step.now < since + limit {
+                // It may have been overdue in a smaller group.
+                self.overdue.remove(&id);
+                continue;
+            }
+
+            let first = Overdue { since, timeouts: 0, next_at: step.now };
             let overdue =
                 self.overdue.get(&id).copied().filter(|known| known.since == since).unwrap_or(first);
             if step.now < overdue.next_at {
