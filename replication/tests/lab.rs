@@ -10,6 +10,9 @@ use quorate_replication::{
     store::{Command, Config, Copies, Event, Image, Message, Record, RecoverError, Refusal, Status, Store},
 };
 
+/// While no time passes, at most this many more messages may be in flight. Otherwise a delivery might never end.
+const CAUSED_MAX: usize = 5_000;
+
 /// A message on the network.
 #[derive(Clone, Debug)]
 pub(crate) struct Envelope {
@@ -130,7 +133,9 @@ impl Lab {
 
     /// Delivers the messages that the filter allows, and those that they cause, until none is left.
     pub(crate) fn deliver(&mut self, allows: impl Fn(&Envelope) -> bool) {
+        let flight_max = self.flight.len() + CAUSED_MAX;
         while let Some(at) = self.flight.iter().position(&allows) {
+            assert!(self.flight.len() <= flight_max, "the messages multiply: {:?}", self.flight[at]);
             let Envelope { from, to, message } = self.flight.remove(at);
             self.bytes += postcard::to_allocvec(&message).map_or(0, |bytes| bytes.len());
             self.receive(from, to, message);

@@ -150,6 +150,11 @@ impl Deltas {
         gaps
     }
 
+    /// Whether a delta covers any part of an interval.
+    pub(crate) fn overlaps(&self, interval: Interval) -> bool {
+        self.gaps(interval, 1) != [interval]
+    }
+
     /// The end of the last delta of an origin.
     pub(crate) fn end(&self, origin: Origin) -> Option<u64> {
         let run = self.origins.get(&origin)?.runs.back()?;
