@@ -1,6 +1,6 @@
 //! A node keeps what arrives early, and requests only the gap, from any peer that has it.
 
-use core::{mem, time::Duration};
+use core::time::Duration;
 
 use bytes::Bytes;
 use quorate_replication::{
@@ -59,68 +59,6 @@ pub(crate) fn a_write_does_not_wait_for_the_author_of_a_lost_push() {
 
     let tag = lab.submit(1, put("key", Some("value"), Copies::Majority, &nobody()));
     lab.deliver_among(&[1, 2]);
-    assert!(matches!(lab.outcome(tag), Some(Event::Stored { .. })));
-}
-
-/// Node 1 gets three writes of node 2 in one delta, which it keeps like a push. Node 3 has only the second push, so both
-/// of its gaps are in that delta. Node 2 then becomes unreachable.
-fn cut_three_writes_in_two_ways() -> Lab {
-    let mut lab = Lab::new(3);
-    lab.put(2, "first", "value", &nobody());
-    lab.flight.clear();
-    lab.put(2, "second", "value", &nobody());
-    lab.flight.retain(|envelope| envelope.to == 3);
-    let second_push = lab.flight.remove(0);
-    lab.put(2, "third", "value", &nobody());
-    lab.flight.clear();
-
-    // After a restart, node 2 has no pushes to send again, so node 1 requests a transfer.
-    lab.restart(2);
-    for _ in 0..3 {
-        lab.work(INTERVAL);
-        lab.deliver(|envelope| envelope.from != 3 && envelope.to != 3 && !has_keys(envelope));
-    }
-    lab.flight.retain(has_keys);
-
-    // The new process has not requested that transfer.
-    lab.restart(1);
-    lab.deliver(has_keys);
-    assert_eq!(lab.status(1).keys, 3);
-
-    lab.flight = vec![second_push];
-    lab.deliver(has_keys);
-    lab
-}
-
-/// Nodes 1 and 3 exchange messages for half a second, and each takes half a millisecond.
-fn run_without_the_author(lab: &mut Lab) {
-    let mut messages = 0;
-    for _ in 0..1_000 {
-        let mut arriving = mem::take(&mut lab.flight);
-        arriving.retain(|envelope| envelope.from != 2 && envelope.to != 2);
-        messages += arriving.len();
-        assert!(messages <= 100, "{messages} messages were sent");
-
-        lab.work(Duration::from_micros(500));
-        for Envelope { from, to, message } in arriving {
-            lab.receive(from, to, message);
-        }
-    }
-}
-
-#[test]
-pub(crate) fn a_transfer_replaces_a_response_that_overlaps_an_early_push() {
-    let mut lab = cut_three_writes_in_two_ways();
-    run_without_the_author(&mut lab);
-    assert_eq!(lab.status(3).keys, 3);
-}
-
-/// While a command waits, a gap is requested again as soon as a response has not filled it.
-#[test]
-pub(crate) fn responses_that_overlap_an_early_push_do_not_multiply() {
-    let mut lab = cut_three_writes_in_two_ways();
-    let tag = lab.submit(1, put("key", Some("value"), Copies::Majority, &nobody()));
-    run_without_the_author(&mut lab);
     assert!(matches!(lab.outcome(tag), Some(Event::Stored { .. })));
 }
 

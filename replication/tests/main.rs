@@ -32,6 +32,7 @@ mod lost_states;
 mod members;
 mod overload;
 #[allow(unreachable_pub, reason = "the tests of the mutants call these as well")]
+mod rejected_responses;
 mod scenarios;
 mod sessions;
 mod sources;

@@ -25,6 +25,7 @@ mod tests {
     pub(crate) mod long_sessions;
     pub(crate) mod lost_states;
     pub(crate) mod members;
+    pub(crate) mod rejected_responses;
     pub(crate) mod scenarios;
     pub(crate) mod sessions;
     pub(crate) mod sources;

@@ -333,8 +333,9 @@ impl Store {
             return; // a duplicate
         }
 
-        if interval.has_start_of(rest) {
-            // The sender has cut its chunks at other places than in the response to an earlier request.
+        let is_partly_held = download.lacks(interval) && download.early.overlaps(interval);
+        if interval.has_start_of(rest) || is_partly_held {
+            // The sender has cut its chunks at other places than before its restart, or than for an earlier request.
             download.interrupt(download.slot);
         } else if download.early.bytes() < window::LIMIT_MAX {
             download.early.insert(now, interval, chunk);

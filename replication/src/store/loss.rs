@@ -198,17 +198,16 @@ impl Store {
     ) {
         let Some(interval) = Interval::of_push(&changes) else { return };
         let was_missing = self.lacks(interval);
-
-        // A peer can have the writes of several pushes in one delta, from a transfer that its earlier process had
-        // requested. If one of those pushes is among the early ones here, the delta cannot be held. Another request
-        // would only bring it again, once for each gap that it covers.
-        if was_missing && self.early.overlaps(interval) {
-            self.peers[slot].fall_back_to_transfer();
-            return;
-        }
-
         if was_missing {
             self.hold(now, changes);
+
+            // The delta cannot be held if the early pushes fill their buffer, or if it overlaps one of them: a peer can
+            // have several pushes in one delta, from a transfer that its earlier process had requested. Another request
+            // would only bring it again, once for each gap that it covers.
+            if self.lacks(interval) {
+                self.peers[slot].fall_back_to_transfer();
+                return;
+            }
             self.receive_buffered(out);
         }
         if !resent.is_last {

@@ -1,0 +1,135 @@
+//! A node may be unable to keep the response to its request for a gap. It then requests a transfer, because the same
+//! request would only bring the same response.
+
+use core::{mem, time::Duration};
+
+use bytes::Bytes;
+use quorate_replication::store::{Command, Copies, Event, Message};
+
+use crate::lab::{Envelope, Lab, has_keys, nobody, put};
+
+const INTERVAL: Duration = Duration::from_millis(100);
+const LATENCY: Duration = Duration::from_micros(500);
+
+/// Runs a fast network for half a second. It delivers the messages that the filter allows, which may be at most this many.
+fn run(lab: &mut Lab, messages_max: usize, mut allows: impl FnMut(&Envelope) -> bool) {
+    let mut messages = 0;
+    for _ in 0..1_000 {
+        let mut arriving = mem::take(&mut lab.flight);
+        arriving.retain(&mut allows);
+        messages += arriving.len();
+        assert!(messages <= messages_max, "{messages} messages were sent");
+
+        lab.work(LATENCY);
+        for Envelope { from, to, message } in arriving {
+            lab.receive(from, to, message);
+        }
+    }
+}
+
+const fn involves(envelope: &Envelope, id: u64) -> bool {
+    envelope.from == id || envelope.to == id
+}
+
+/// Node 1 gets three writes of node 2 in one delta, which it keeps like a push. Node 3 has only the second push, so both
+/// of its gaps are in that delta.
+fn cut_three_writes_in_two_ways() -> Lab {
+    let mut lab = Lab::new(3);
+    lab.put(2, "first", "value", &nobody());
+    lab.flight.clear();
+    lab.put(2, "second", "value", &nobody());
+    lab.flight.retain(|envelope| envelope.to == 3);
+    let second_push = lab.flight.remove(0);
+    lab.put(2, "third", "value", &nobody());
+    lab.flight.clear();
+
+    // After a restart, node 2 has no pushes to send again, so node 1 requests a transfer.
+    lab.restart(2);
+    for _ in 0..3 {
+        lab.work(INTERVAL);
+        lab.deliver(|envelope| !involves(envelope, 3) && !has_keys(envelope));
+    }
+    lab.flight.retain(has_keys);
+
+    // The new process has not requested that transfer.
+    lab.restart(1);
+    lab.deliver(has_keys);
+    assert_eq!(lab.status(1).keys, 3);
+
+    lab.flight = vec![second_push];
+    lab.deliver(has_keys);
+    lab
+}
+
+#[test]
+pub(crate) fn a_transfer_replaces_a_response_that_overlaps_an_early_push() {
+    let mut lab = cut_three_writes_in_two_ways();
+    run(&mut lab, 100, |envelope| !involves(envelope, 2));
+    assert_eq!(lab.status(3).keys, 3);
+}
+
+/// While a command waits, a gap is requested again as soon as a response has not filled it.
+#[test]
+pub(crate) fn responses_that_overlap_an_early_push_do_not_multiply() {
+    let mut lab = cut_three_writes_in_two_ways();
+    let tag = lab.submit(1, put("key", Some("value"), Copies::Majority, &nobody()));
+    run(&mut lab, 100, |envelope| !involves(envelope, 2));
+    assert!(matches!(lab.outcome(tag), Some(Event::Stored { .. })));
+}
+
+#[test]
+pub(crate) fn responses_that_overlap_an_early_chunk_do_not_multiply() {
+    const VALUE: &str = "a value that is so long that no two of them fit into one chunk of 100 bytes";
+    let mut lab = Lab::with(2, |config| config.message_bytes_max = 100);
+    let mut tokens = Vec::new();
+    for key in 0..15 {
+        tokens.push(lab.write(1, put(key.to_string(), Some(VALUE), Copies::One, &nobody())));
+    }
+    lab.flight.clear();
+    lab.restart(2);
+    lab.deliver(|envelope| !has_keys(envelope));
+    let chunks = mem::take(&mut lab.flight);
+
+    // Most keys get new versions, so the sender's next process cuts the same transfer at other places.
+    for key in (0..15).filter(|key| key % 5 != 0) {
+        lab.write(1, put(key.to_string(), Some(VALUE), Copies::One, &tokens[key]));
+    }
+    lab.restart(1);
+    lab.flight.clear();
+    for nth in [0, 5, 7, 9] {
+        lab.receive(1, 2, chunks[nth].message.clone());
+    }
+
+    // The chunk after the first one would end the transfer, but it is lost twice.
+    let Message::Answer { changes: second, .. } = &chunks[1].message else { panic!("{:?}", chunks[1]) };
+    let mut losses = 0;
+    run(&mut lab, 100, |envelope| {
+        let Message::Answer { changes, .. } = &envelope.message else { return true };
+        let is_lost = changes.since == second.since && losses < 2;
+        losses += usize::from(is_lost);
+        !is_lost
+    });
+    assert_eq!(lab.status(2).keys, 15);
+}
+
+/// Node 5 misses one push, on which 70 MiB of later pushes depend. The other nodes cannot reach each other.
+#[test]
+pub(crate) fn a_transfer_replaces_a_response_that_the_full_buffer_drops() {
+    const WRITES: usize = 280;
+    let mut lab = Lab::new(5);
+    lab.put(1, "lost", "value", &nobody());
+    lab.deliver_among(&[1, 2, 3, 4]);
+
+    let value = Some(Bytes::from(vec![7; 64 << 10]));
+    for nth in 0..WRITES {
+        for id in 1..=4 {
+            let key = format!("{id} {nth:03}").into();
+            lab.write(id, Command::Put { key, value: value.clone(), copies: Copies::One, seen: nobody() });
+        }
+    }
+    lab.flight.retain(|envelope| envelope.to == 5);
+
+    // Most messages pass the writes on to the other nodes afterwards.
+    run(&mut lab, 20_000, |envelope| involves(envelope, 5));
+    assert_eq!(lab.status(5).keys, 1 + 4 * WRITES);
+}
