@@ -17,6 +17,7 @@ mod deletions;
 mod disks;
 mod flow;
 mod follower;
+mod gap_responses;
 mod gaps;
 #[allow(unreachable_pub, reason = "the tests of the mutants use it as well")]
 mod lab;
@@ -32,7 +33,6 @@ mod lost_states;
 mod members;
 mod overload;
 #[allow(unreachable_pub, reason = "the tests of the mutants call these as well")]
-mod rejected_responses;
 mod scenarios;
 mod sessions;
 mod sources;

@@ -18,6 +18,7 @@ mod tests {
     pub(crate) mod disks;
     pub(crate) mod flow;
     pub(crate) mod follower;
+    pub(crate) mod gap_responses;
     pub(crate) mod gaps;
     pub(crate) mod lab;
     pub(crate) mod limits;
@@ -25,7 +26,6 @@ mod tests {
     pub(crate) mod long_sessions;
     pub(crate) mod lost_states;
     pub(crate) mod members;
-    pub(crate) mod rejected_responses;
     pub(crate) mod scenarios;
     pub(crate) mod sessions;
     pub(crate) mod sources;

@@ -25,6 +25,13 @@ impl Peer {
     fn gap_requests(&self) -> [&GapRequests; 2] {
         [&self.own_gaps, &self.relayed_gaps]
     }
+
+    /// Its responses cannot fill the gaps, so a transfer must.
+    fn abandon_gap_requests(&mut self) {
+        self.fall_back_to_transfer();
+        self.own_gaps = GapRequests::default();
+        self.relayed_gaps = GapRequests::default();
+    }
 }
 
 impl Store {
@@ -199,13 +206,9 @@ impl Store {
         let Some(interval) = Interval::of_push(&changes) else { return };
         let was_missing = self.lacks(interval);
         if was_missing {
-            self.hold(now, changes);
-
-            // The delta cannot be held if the early pushes fill their buffer, or if it overlaps one of them: a peer can
-            // have several pushes in one delta, from a transfer that its earlier process had requested. Another request
-            // would only bring it again, once for each gap that it covers.
-            if self.lacks(interval) {
-                self.peers[slot].fall_back_to_transfer();
+            if !self.keep_resent_push(now, interval, changes, out) {
+                // Another request would only bring it again, once for each gap that it covers.
+                self.peers[slot].abandon_gap_requests();
                 return;
             }
             self.receive_buffered(out);
@@ -224,6 +227,27 @@ impl Store {
         }
     }
 
+    /// Applies a requested push, or holds it until its base state has arrived. If a busy disk drops it, `gap_wait_min`
+    /// delays the next request.
+    ///
+    /// Returns `false` if it cannot be held, because the early pushes fill their buffer, or because it overlaps one of
+    /// them. A peer can have several pushes in one delta, from a transfer that its earlier process had requested.
+    fn keep_resent_push(
+        &mut self,
+        now: Time,
+        interval: Interval,
+        changes: Changes,
+        out: &mut OutboxOf<Self>,
+    ) -> bool {
+        if self.has_base_state(&changes) {
+            self.apply_push(interval, changes, out);
+            return true;
+        }
+
+        self.hold(now, changes);
+        !self.lacks(interval)
+    }
+
     fn lacks(&self, writes: Interval) -> bool {
         self.issued.get(writes.origin) < writes.last && !self.early.gaps(writes, 1).is_empty()
     }
@@ -238,9 +262,7 @@ impl Store {
     ) {
         let peer = &mut self.peers[slot];
         if peer.own_gaps.has(request) || peer.relayed_gaps.has(request) {
-            peer.fall_back_to_transfer();
-            peer.own_gaps = GapRequests::default();
-            peer.relayed_gaps = GapRequests::default();
+            peer.abandon_gap_requests();
         }
 
         if self.download.as_ref().is_some_and(|download| download.slot == slot && download.gaps.has(request))

@@ -83,22 +83,28 @@ impl Store {
     /// Applies the early pushes whose base state has arrived, and completes the reports that waited for them.
     pub(crate) fn receive_buffered(&mut self, out: &mut OutboxOf<Self>) {
         while let Some(Entry { interval, changes, .. }) = self.pop_early() {
-            let is_new = self.issued.get(interval.origin) < interval.last;
-            if !is_new || self.drops_for_disk() {
-                continue;
-            }
-
-            let author = interval.origin.node;
-            self.learn(author, changes, false, out);
-            if let Some(peer) = self.peers.iter_mut().find(|peer| peer.id == author) {
-                peer.is_ack_due = true; // even if another peer has relayed the push
-            }
+            self.apply_push(interval, changes, out);
         }
 
         for slot in 0..self.peers.len() {
             while let Some(report) = self.peers[slot].inbox.pop_if(|state| self.issued.includes(state)) {
                 self.complete(slot, report, out);
             }
+        }
+    }
+
+    /// Applies a push that was early or requested, unless this node has its writes or its disk is busy. The
+    /// node must have the base state.
+    pub(crate) fn apply_push(&mut self, interval: Interval, changes: Changes, out: &mut OutboxOf<Self>) {
+        let is_new = self.issued.get(interval.origin) < interval.last;
+        if !is_new || self.drops_for_disk() {
+            return;
+        }
+
+        let author = interval.origin.node;
+        self.learn(author, changes, false, out);
+        if let Some(peer) = self.peers.iter_mut().find(|peer| peer.id == author) {
+            peer.is_ack_due = true; // even if another peer has relayed the push
         }
     }
 

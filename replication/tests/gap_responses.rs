@@ -1,5 +1,5 @@
-//! A node may be unable to keep the response to its request for a gap. It then requests a transfer, because the same
-//! request would only bring the same response.
+//! The response to a request for a gap may not fit into the buffer of what has arrived early. The node must not repeat
+//! that request, which would only bring the same response.
 
 use core::{mem, time::Duration};
 
@@ -31,10 +31,13 @@ const fn involves(envelope: &Envelope, id: u64) -> bool {
     envelope.from == id || envelope.to == id
 }
 
+fn rejects_gap(envelope: &Envelope) -> bool {
+    matches!(envelope.message, Message::Answer { round, .. } if round >> 61 == 0b101) && !has_keys(envelope)
+}
+
 /// Node 1 gets three writes of node 2 in one delta, which it keeps like a push. Node 3 has only the second push, so both
 /// of its gaps are in that delta.
-fn cut_three_writes_in_two_ways() -> Lab {
-    let mut lab = Lab::new(3);
+fn cut_three_writes_in_two_ways(lab: &mut Lab) {
     lab.put(2, "first", "value", &nobody());
     lab.flight.clear();
     lab.put(2, "second", "value", &nobody());
@@ -54,16 +57,16 @@ fn cut_three_writes_in_two_ways() -> Lab {
     // The new process has not requested that transfer.
     lab.restart(1);
     lab.deliver(has_keys);
-    assert_eq!(lab.status(1).keys, 3);
+    assert_eq!(lab.values(1, "third"), ["value"]);
 
     lab.flight = vec![second_push];
     lab.deliver(has_keys);
-    lab
 }
 
 #[test]
-pub(crate) fn a_transfer_replaces_a_response_that_overlaps_an_early_push() {
-    let mut lab = cut_three_writes_in_two_ways();
+pub(crate) fn a_response_that_overlaps_an_early_push_is_applied() {
+    let mut lab = Lab::new(3);
+    cut_three_writes_in_two_ways(&mut lab);
     run(&mut lab, 100, |envelope| !involves(envelope, 2));
     assert_eq!(lab.status(3).keys, 3);
 }
@@ -71,9 +74,23 @@ pub(crate) fn a_transfer_replaces_a_response_that_overlaps_an_early_push() {
 /// While a command waits, a gap is requested again as soon as a response has not filled it.
 #[test]
 pub(crate) fn responses_that_overlap_an_early_push_do_not_multiply() {
-    let mut lab = cut_three_writes_in_two_ways();
+    let mut lab = Lab::new(3);
+    cut_three_writes_in_two_ways(&mut lab);
     let tag = lab.submit(1, put("key", Some("value"), Copies::Majority, &nobody()));
     run(&mut lab, 100, |envelope| !involves(envelope, 2));
+    assert!(matches!(lab.outcome(tag), Some(Event::Stored { .. })));
+}
+
+/// Node 3 also lacks an earlier write, on which the response depends. The rejections of that gap are lost.
+#[test]
+pub(crate) fn a_transfer_replaces_a_response_that_can_be_neither_applied_nor_held() {
+    let mut lab = Lab::new(3);
+    lab.put(1, "base", "value", &nobody());
+    lab.deliver_among(&[1, 2]);
+    cut_three_writes_in_two_ways(&mut lab);
+
+    let tag = lab.submit(1, put("key", Some("value"), Copies::Majority, &nobody()));
+    run(&mut lab, 100, |envelope| !involves(envelope, 2) && !rejects_gap(envelope));
     assert!(matches!(lab.outcome(tag), Some(Event::Stored { .. })));
 }
 
@@ -112,24 +129,55 @@ pub(crate) fn responses_that_overlap_an_early_chunk_do_not_multiply() {
     assert_eq!(lab.status(2).keys, 15);
 }
 
-/// Node 5 misses one push, on which 70 MiB of later pushes depend. The other nodes cannot reach each other.
-#[test]
-pub(crate) fn a_transfer_replaces_a_response_that_the_full_buffer_drops() {
-    const WRITES: usize = 280;
-    let mut lab = Lab::new(5);
-    lab.put(1, "lost", "value", &nobody());
-    lab.deliver_among(&[1, 2, 3, 4]);
+/// Nodes 1 to 4 each write this many large values, and node 5 gets all of them but the first. Together they fill its buffer.
+const WRITES: usize = 257;
 
-    let value = Some(Bytes::from(vec![7; 64 << 10]));
-    for nth in 0..WRITES {
+fn write_large(lab: &mut Lab, id: u64, nth: usize) {
+    static VALUE: [u8; 64 << 10] = [7; 64 << 10];
+    let key = format!("{id} {nth:03}").into();
+    let value = Some(Bytes::from_static(&VALUE));
+    lab.write(id, Command::Put { key, value, copies: Copies::One, seen: nobody() });
+}
+
+/// From now on, the writers cannot reach each other.
+fn write_the_rest(lab: &mut Lab) {
+    for nth in 1..WRITES {
         for id in 1..=4 {
-            let key = format!("{id} {nth:03}").into();
-            lab.write(id, Command::Put { key, value: value.clone(), copies: Copies::One, seen: nobody() });
+            write_large(lab, id, nth);
         }
     }
     lab.flight.retain(|envelope| envelope.to == 5);
+}
 
-    // Most messages pass the writes on to the other nodes afterwards.
+#[test]
+pub(crate) fn a_response_drains_the_full_buffer_of_early_pushes() {
+    let mut lab = Lab::new(5);
+    for id in 1..=4 {
+        write_large(&mut lab, id, 0);
+    }
+    lab.deliver_among(&[1, 2, 3, 4]);
+    write_the_rest(&mut lab);
+
+    let mut repeated = 0;
+    run(&mut lab, 20_000, |envelope| {
+        let is_response = matches!(envelope.message, Message::Answer { .. }) && has_keys(envelope);
+        repeated += usize::from(is_response && envelope.to == 5);
+        involves(envelope, 5)
+    });
+    assert_eq!(lab.status(5).keys, 4 * WRITES);
+    assert!(repeated <= 40, "{repeated} deltas were sent again");
+}
+
+/// The lost pushes depend on each other, and their responses arrive in the opposite order.
+#[test]
+pub(crate) fn a_transfer_replaces_a_response_that_the_full_buffer_drops() {
+    let mut lab = Lab::new(5);
+    for id in (1..=4).rev() {
+        write_large(&mut lab, id, 0);
+        lab.deliver_among(&[1, 2, 3, 4]);
+    }
+    write_the_rest(&mut lab);
+
     run(&mut lab, 20_000, |envelope| involves(envelope, 5));
-    assert_eq!(lab.status(5).keys, 1 + 4 * WRITES);
+    assert_eq!(lab.status(5).keys, 4 * WRITES);
 }
