@@ -4,7 +4,7 @@
 Each crate is the only dependency of a new package, without its optional features. Lines are those of the crate and of
 the crates of its project that are compiled for it. They are counted after `rustfmt` with its default settings, without
 empty lines, comments and unit tests. Dependencies are all other crates that are compiled, the project's own too. Seconds
-are the CPU time of a first `cargo build`.
+are the CPU time of a first `cargo build`. Lines and seconds are rounded to two digits.
 
 Arguments such as `raft` select rows.
 """
@@ -95,6 +95,10 @@ def count(package):
     return len(module_lines(Path(package["manifest_path"]).parent / "src/lib.rs", package["edition"]))
 
 
+def rounded(number):
+    return f"{float(f'{number:.2g}'):,g}"
+
+
 def cpu_seconds():
     used = resource.getrusage(resource.RUSAGE_CHILDREN)
     return used.ru_utime + used.ru_stime
@@ -118,7 +122,7 @@ def weigh(project, name, source):
     built = {it["package_id"] for it in messages if it["reason"] == "compiler-artifact"}
     lines = {it["name"]: count(it) for it in packages if it["id"] in built and it["name"].startswith(project)}
     version = next(it["version"] for it in packages if it["name"] == name)
-    return version, f"{sum(lines.values()):,} | {lines[name]:,} | {len(built) - 2} | {seconds:.1f}"
+    return version, f"{rounded(sum(lines.values()))} | {rounded(lines[name])} | {len(built) - 2} | {rounded(seconds)}"
 
 
 def main():
