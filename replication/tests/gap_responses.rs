@@ -1,5 +1,5 @@
 //! The response to a request for a gap may not fit into the buffer of what has arrived early. The node must not repeat
-//! that request, which would only bring the same response.
+//! that request, because the same response may be dropped again.
 
 use core::{mem, time::Duration};
 
@@ -35,6 +35,10 @@ fn rejects_gap(envelope: &Envelope) -> bool {
     matches!(envelope.message, Message::Answer { round, .. } if round >> 61 == 0b101) && !has_keys(envelope)
 }
 
+const fn is_transfer(envelope: &Envelope) -> bool {
+    matches!(envelope.message, Message::Answer { round, .. } if round >> 61 == 0b110)
+}
+
 /// Node 1 gets three writes of node 2 in one delta, which it keeps like a push. Node 3 has only the second push, so both
 /// of its gaps are in that delta.
 fn cut_three_writes_in_two_ways(lab: &mut Lab) {
@@ -67,11 +71,17 @@ fn cut_three_writes_in_two_ways(lab: &mut Lab) {
 pub(crate) fn a_response_that_overlaps_an_early_push_is_applied() {
     let mut lab = Lab::new(3);
     cut_three_writes_in_two_ways(&mut lab);
-    run(&mut lab, 100, |envelope| !involves(envelope, 2));
+
+    let mut has_transfer = false;
+    run(&mut lab, 100, |envelope| {
+        has_transfer |= is_transfer(envelope) && envelope.to == 3;
+        !involves(envelope, 2)
+    });
     assert_eq!(lab.status(3).keys, 3);
+    assert!(!has_transfer, "the response was dropped");
 }
 
-/// While a command waits, a gap is requested again as soon as a response has not filled it.
+/// While a command waits, a gap is requested again at once, so a response that does not fill it would be repeated.
 #[test]
 pub(crate) fn responses_that_overlap_an_early_push_do_not_multiply() {
     let mut lab = Lab::new(3);
@@ -178,6 +188,11 @@ pub(crate) fn a_transfer_replaces_a_response_that_the_full_buffer_drops() {
     }
     write_the_rest(&mut lab);
 
-    run(&mut lab, 20_000, |envelope| involves(envelope, 5));
+    let mut has_transfer = false;
+    run(&mut lab, 20_000, |envelope| {
+        has_transfer |= is_transfer(envelope) && envelope.to == 5;
+        involves(envelope, 5)
+    });
     assert_eq!(lab.status(5).keys, 4 * WRITES);
+    assert!(has_transfer, "node 5 has only repeated its requests");
 }

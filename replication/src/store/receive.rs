@@ -12,7 +12,7 @@ use super::{
 };
 use crate::clock::Clock;
 
-/// The size of all early pushes together. What is dropped is requested again.
+/// The size of all early pushes together. What is dropped is requested again, or comes in a transfer.
 const EARLY_BYTES_MAX: usize = 64 << 20;
 
 /// The size of all inboxes together. Later reports replace those that are dropped.
