@@ -20,6 +20,13 @@ pub mod timeout;
 
 use core::{fmt::Debug, hash::Hash};
 
+/// Whether a check that runs after each step may scan so many items. A release build scans none, and a debug
+/// build only a few, so that it does not become quadratic in its backlog.
+#[inline]
+pub const fn may_scan(items: usize) -> bool {
+    cfg!(debug_assertions) && items <= 32
+}
+
 /// A position in a log. Each protocol has its own public type for it. All arithmetic saturates.
 pub trait LogIndex: Copy + Debug + Default + Hash + Ord {
     /// The index with this number.

@@ -8,7 +8,7 @@ use core::{
 
 use quorate_machine::{Tag, Time};
 
-use super::timeout::oldest;
+use super::{may_scan, timeout::oldest};
 
 /// A command that adds entries to the log.
 pub trait Proposed: Hash {
@@ -80,6 +80,14 @@ impl<C: Proposed> Backlog<C> {
     /// Removes the first command if it has waited for `timeout`.
     pub fn pop_expired(&mut self, now: Time, timeout: Duration) -> Option<Queued<C>> {
         if self.oldest() + timeout <= now { self.pop() } else { None }
+    }
+
+    /// Recounts the size in a debug build.
+    pub fn check(&self) {
+        if may_scan(self.queue.len()) {
+            let bytes: usize = self.queue.iter().map(|queued| queued.command.bytes_bound()).sum();
+            assert_eq!(self.bytes, bytes, "the size of the backlog");
+        }
     }
 
     /// Hashes the commands without tags and instants.

@@ -2,7 +2,7 @@
 
 use quorate_machine::NodeId;
 
-use super::{LogEntry, store::Store};
+use super::{LogEntry, may_scan, store::Store};
 
 /// The smallest log that is worth a snapshot, in bytes, if there is capacity for it.
 const COMPACT_BYTES_MIN: usize = 64 << 20;
@@ -131,6 +131,18 @@ impl Capacity {
         // A replay may also deliver entries that the snapshot includes, so `delivered` can exceed what is
         // used.
         self.used(log) > enough && self.delivered > enough && !(is_replaying && rest > enough)
+    }
+
+    /// Measures a short log again in a debug build. `snapshot` is the last index of its snapshot.
+    pub fn check<E: LogEntry>(&self, log: &Store<E>, snapshot: E::Index, delivered: E::Index) {
+        if may_scan(log.entries_in_memory()) {
+            assert_eq!(self.kept, log.bytes_upto(snapshot), "the size of the log up to the snapshot");
+            assert!(self.kept <= self.exempt && self.exempt <= log.bytes(), "the exempt size");
+
+            // A replay may also deliver entries that the snapshot includes.
+            let most = log.bytes_upto(delivered);
+            assert!(self.delivered <= most && most <= self.delivered + self.kept, "the delivered size");
+        }
     }
 
     /// The part of the state that does not follow from the log, for digests.

@@ -7,7 +7,7 @@ use core::{
 
 use quorate_machine::{Queue, Ticket, Time};
 
-use super::LogIndex;
+use super::{LogIndex, may_scan};
 
 /// What a record makes durable. Each protocol has its own kinds.
 pub trait DiskMark: Clone + Hash {
@@ -93,6 +93,19 @@ impl<M: DiskMark> Disk<M> {
         self.log = self.log.min(kept);
         for upto in self.unsynced.iter_mut().filter_map(|unsynced| unsynced.mark.last_appended()) {
             *upto = (*upto).min(kept);
+        }
+    }
+
+    /// The marks of the records that wait for their ticket, oldest first.
+    pub fn unsynced(&self) -> impl ExactSizeIterator<Item = &M> {
+        self.unsynced.iter().map(|unsynced| &unsynced.mark)
+    }
+
+    /// Recounts the votes in a debug build.
+    pub fn check(&self) {
+        if may_scan(self.unsynced.len()) {
+            let votes = self.unsynced().filter(|mark| mark.is_vote()).count();
+            assert_eq!(self.votes_unsynced, votes, "the number of unsynced votes");
         }
     }
 

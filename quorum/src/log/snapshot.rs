@@ -4,6 +4,8 @@
 
 use alloc::{collections::BTreeMap, sync::Arc, vec::Vec};
 
+use super::may_scan;
+
 /// The chunks of a snapshot that is being received.
 #[derive(Clone, Debug, Hash)]
 pub struct Assembly<T, const OVERHEAD: usize> {
@@ -56,6 +58,15 @@ impl<T: AsRef<[u8]>, const OVERHEAD: usize> Assembly<T, OVERHEAD> {
     pub fn excess(&self, chunks_max: u32, chunk_bytes_max: usize) -> Option<(usize, usize)> {
         let bytes_max = chunk_bytes_max.saturating_add(OVERHEAD).saturating_mul(chunks_max as usize);
         if self.bytes > bytes_max { Some((self.bytes, bytes_max)) } else { None }
+    }
+
+    /// Recounts the size in a debug build, and checks that only chunks behind a gap wait.
+    pub fn check(&self) {
+        if may_scan(self.chunks.len()) {
+            let sizes = self.chunks.iter().map(|chunk| OVERHEAD + chunk.as_ref().len());
+            assert_eq!(self.bytes, sizes.fold(0, usize::saturating_add), "the size of the received chunks");
+            assert!(self.early.range(..=self.count()).next().is_none(), "a chunk waits without a gap");
+        }
     }
 }
 
