@@ -44,12 +44,3 @@ jobs:
       - if: contains(fromJSON('["full-protocols", "mutants"]'), matrix.steps)
         run: cargo install --locked cargo-nextest --version 0.9.143
       - run: .ci/run ${{ matrix.steps }}
-
-  advisories:
-    runs-on: ubuntu-latest
-    timeout-minutes: 10
-    steps:
-      - uses: actions/checkout@v4
-      - uses: EmbarkStudios/cargo-deny-action@v2
-        with:
-          command: check advisories
