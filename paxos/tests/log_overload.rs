@@ -114,7 +114,7 @@ fn throughput(clients: Clients) -> f64 {
     megabytes
 }
 
-/// The repository's `docs/testing.md` states these rates.
+/// The repository's `testing/bench/docs/overload.md` states these rates.
 #[test]
 fn throughput_over_distance_is_one_batch_per_round_trip_on_a_follower() {
     assert!(throughput(Clients::OnFollower) > 10.0);

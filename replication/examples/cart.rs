@@ -3,6 +3,27 @@
 //! ```text
 //! cargo run --example cart
 //! ```
+//!
+//! It prints:
+//!
+//! ```text
+//! node 1 stores   [milk]
+//!
+//! node 1 is partitioned from the others
+//! node 1 has the cart [milk]
+//! node 1 stores   [bread milk]
+//! node 3 has the cart [milk]
+//! node 3 stores   [eggs milk]
+//!
+//! the network works again
+//! node 2 has the cart [bread milk]
+//! node 2 has the cart [eggs milk]
+//! node 2 stores   [bread eggs milk]
+//!
+//! node 1 has the cart [bread eggs milk]
+//! node 2 has the cart [bread eggs milk]
+//! node 3 has the cart [bread eggs milk]
+//! ```
 #![allow(clippy::print_stdout, reason = "an example prints what happens")]
 
 use std::{collections::BTreeSet, time::Duration};

@@ -1,4 +1,8 @@
 //! Requests, moves and splits under all faults of the simulator. `SHARDS_SEEDS=1000..9000` runs other plans.
+//!
+//! A plan has one to six nodes, hashed keys or ranges, and often limits near their minimum. Clients append to lists
+//! and read them, while nodes join, leave and transfer leadership. At the end, the cluster must have answered every
+//! call, and be settled, unlocked and quiescent. The plans must reach each situation in `cluster/marks.rs`.
 
 use std::ops::Range;
 
