@@ -5,4 +5,5 @@ mod checks;
 mod hlc;
 mod itc;
 mod lamport;
+mod ntp64;
 mod system;
