@@ -1,5 +1,6 @@
 //! Guides to topics that span several types.
 
+/// [limits]: crate::guide::limits
 #[doc = include_str!("../docs/commands.md")]
 pub mod commands {}
 
