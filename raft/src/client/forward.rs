@@ -88,7 +88,7 @@ impl Forwards {
 
     /// Whether one more batch may be sent. Beyond `WINDOW`, the leader could forget its response to the
     /// oldest one, and would then ignore a retransmission of it.
-    fn has_capacity(&self) -> bool {
+    pub(crate) fn has_capacity(&self) -> bool {
         self.window.has_capacity()
             && self.sent.front().is_none_or(|oldest| self.sequence + 1 < oldest.sequence + WINDOW)
     }
@@ -104,6 +104,14 @@ impl Forwards {
         self.commands -= batch.items.len();
         self.window.release(batch.departure);
         Some(batch)
+    }
+
+    /// There are fewer than `WINDOW` batches to recount.
+    #[cfg(debug_assertions)]
+    pub(crate) fn check(&self) {
+        let commands: usize = self.sent.iter().map(|batch| batch.items.len()).sum();
+        assert_eq!(self.commands, commands, "the number of forwarded commands");
+        self.window.check(self.sent.iter().map(|batch| batch.departure));
     }
 
     pub(crate) fn digest(&self, mut hasher: &mut dyn Hasher) {

@@ -31,7 +31,7 @@ pub(crate) struct Proposals {
     pub(crate) appended: Queue<Appended>,
     /// The payloads of appended commands whose entries were removed from the log, by [`Appended::at`]. Kept
     /// until the command has its outcome.
-    removed: BTreeMap<LogId, Vec<Bytes>>,
+    pub(crate) removed: BTreeMap<LogId, Vec<Bytes>>,
 }
 
 /// The payloads of a [`Command::Propose`] or a [`Command::ProposeAll`].

@@ -27,7 +27,7 @@ use crate::config::Config;
 
 /// Two batches of 256 KiB, so that one is in transit while the other is acknowledged. With fewer bytes in flight,
 /// nothing is measured: the time until a response would show the link's latency rather than its rate.
-const WINDOW_BYTES_MIN: usize = 512 << 10;
+pub(crate) const WINDOW_BYTES_MIN: usize = 512 << 10;
 
 /// What a leader has measured of the link to one follower. It times a round, which the follower echoes
 /// without waiting for its disk. So a slow disk does not reduce the window.
@@ -107,6 +107,11 @@ impl ForwardWindow {
     #[inline]
     pub(crate) fn on_append(&mut self, bytes: usize) {
         self.received = self.received.wrapping_add(bytes);
+    }
+
+    #[cfg(debug_assertions)]
+    pub(crate) fn check(&self, batches: impl Iterator<Item = Departure>) {
+        assert_eq!(self.in_flight, batches.map(|batch| batch.bytes).sum::<usize>(), "the forwarded bytes");
     }
 
     /// The batch is no longer awaited.
