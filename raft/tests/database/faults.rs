@@ -115,6 +115,7 @@ fn heal(cluster: &mut Cluster) -> Result<()> {
     for (id, node) in &cluster.nodes {
         assert_eq!(node.database().state, cluster.history.last_state());
         assert!(node.transfer().is_none(), "{id} still has the files of a fetch");
+        assert_eq!(cluster.raft(*id).status().outstanding, 0, "{id} still has commands");
 
         let members = cluster.raft(*id).members();
         assert!(members.target() == ids && !members.are_changing(), "{members:?}");

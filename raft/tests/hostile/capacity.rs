@@ -60,6 +60,13 @@ pub(super) fn check_count(node: &Node) {
     assert_eq!(status.outstanding, open(node).count(), "a node miscounts its commands: {status:?}");
 }
 
+/// Whether all commands have their outcome, and a leader has nothing in flight.
+pub(super) fn is_at_rest(node: &Node) -> bool {
+    let last = node.raft.status().last.index;
+    node.pending.is_empty()
+        && node.raft.progress().all(|peer| peer.matched == last && !peer.is_receiving_snapshot)
+}
+
 /// A copy of an idle node must accept a proposal that fills its log exactly, or else the largest proposal.
 pub(super) fn check_free_bytes(node: &Node, now: Time) {
     let Some(free) = node.config.log_bytes_max.checked_sub(logged_bytes(node) + PROPOSAL_BYTES) else {
