@@ -16,6 +16,8 @@ mod builder;
 mod config;
 mod coordinator;
 mod event;
+#[cfg(debug_assertions)]
+mod invariants;
 mod message;
 mod node;
 mod participant;

@@ -16,7 +16,7 @@ pub(super) enum Needed {
 }
 
 /// The numbers of the open transactions.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Watermarks(BTreeSet<(Needed, u64)>);
 
 impl Watermarks {
@@ -30,10 +30,6 @@ impl Watermarks {
 
     pub(super) fn release(&mut self, number: u64, needed: Needed) {
         self.0.remove(&(needed, number));
-    }
-
-    pub(super) fn is_empty(&self) -> bool {
-        self.0.is_empty()
     }
 
     /// The oldest transaction that `node` must remember.
