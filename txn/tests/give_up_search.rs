@@ -7,7 +7,7 @@ use std::{
     panic::catch_unwind,
 };
 
-use quorate_machine::{Durable, Effect, Lab, NodeId, Outbox, Rng, Tag};
+use quorate_machine::{Durable, Effect, Lab, Machine, NodeId, Outbox, Rng, Tag};
 use quorate_sim::depth;
 use quorate_txn::commit::{Builder, Command, Commit, Config, Event, Image, Outcome, Txn, Vote};
 
@@ -17,6 +17,8 @@ const LOST: NodeId = NodeId(4);
 const VOTE_TIMEOUT: Duration = Duration::from_secs(3_600);
 /// It outlasts several retransmissions with the longest backoff.
 const RECOVERY: Duration = Duration::from_secs(30);
+/// No more transactions than this are open together, so only a leak can exhaust the capacity of a node.
+const OPEN_MAX: usize = 8;
 
 struct Cluster {
     lab: Lab<Commit>,
@@ -47,10 +49,13 @@ impl Cluster {
     }
 
     fn start(&mut self, id: NodeId) {
-        let config = Config { vote_timeout: VOTE_TIMEOUT, ..Config::new(id) };
+        let config = Config { vote_timeout: VOTE_TIMEOUT, open_max: OPEN_MAX, ..Config::new(id) };
         let builder = Builder::new(config).cooperative_termination(self.rng.below(2) == 0);
         self.lab.start_with(id, |image, _, now| builder.start(image, now)).expect("the WAL can be read");
         self.lab.delay_disk(id, Duration::from_millis(self.rng.below(50)));
+        if self.rng.below(2) == 0 {
+            self.lab.node_mut(id).expect("it runs").forget_at_once();
+        }
     }
 
     fn node(&self, id: NodeId) -> &Commit {
@@ -82,7 +87,11 @@ impl Cluster {
         let latency = Duration::from_millis(self.rng.below(30));
         match *event {
             Event::Prepare { txn, .. } => {
-                let vote = if self.rng.below(10) == 0 { Vote::No } else { Vote::Yes };
+                let vote = match self.rng.below(10) {
+                    0 => Vote::No,
+                    1..4 => Vote::ReadOnly,
+                    _ => Vote::Yes,
+                };
                 if vote == Vote::No {
                     self.voted_no.insert(txn);
                 }
@@ -129,6 +138,22 @@ impl Cluster {
         }
     }
 
+    /// The survivors take as many transactions as they may, and then all their timers run out.
+    fn assert_nothing_has_leaked(&mut self) {
+        let coordinator = self.any_survivor();
+        for _ in 0..OPEN_MAX {
+            let shares = SURVIVORS.map(|id| (id, "".into())).to_vec();
+            let tag = self.lab.submit(coordinator, Command::Begin { shares });
+            self.undecided.insert((coordinator, tag), false);
+        }
+
+        self.run(VOTE_TIMEOUT + RECOVERY);
+        self.assert_all_ended();
+        for id in SURVIVORS {
+            assert_eq!(self.node(id).deadline(), None, "{id} still has a timer");
+        }
+    }
+
     /// With the watermarks of all coordinators, a node remembers no transaction.
     fn assert_can_forget_all(&self, id: NodeId) {
         let mut node = self.node(id).clone();
@@ -153,7 +178,7 @@ impl Cluster {
 /// Returns whether a transaction has needed the second call of `give_up_on`.
 fn run(seed: u64) -> bool {
     let mut cluster = Cluster::new(seed);
-    for _ in 0..8 {
+    for _ in 0..OPEN_MAX {
         cluster.begin();
         let pause = Duration::from_millis(cluster.rng.below(40));
         cluster.run(pause);
@@ -170,6 +195,7 @@ fn run(seed: u64) -> bool {
     cluster.start(restarted);
     cluster.give_up();
     cluster.assert_all_ended();
+    cluster.assert_nothing_has_leaked();
     needs_second_call
 }
 

@@ -69,8 +69,8 @@ impl Model {
         saga.on_run(run, &mut self.cx);
     }
 
-    /// Of the calls that have waited, one of the name with the fewest slots runs first. The new actions of a name run
-    /// in order. A retry or a compensation may have the earlier place of its step.
+    /// Of the calls that have waited, one of the name with the fewest slots runs first. Among those, new actions run
+    /// in order of age. A retry or a compensation may have the earlier place of its step.
     fn check_fairness(&mut self, run: &Run, call: &Call, usages: &BTreeMap<&str, Usage>) {
         let State::Queued { since } = call.state else { return };
         if since == self.cx.inputs {
@@ -78,7 +78,8 @@ impl Model {
         }
 
         let own = usages[run.step];
-        if !call.undo && !call.may_have_run() {
+        let is_new_action = !call.undo && !call.may_have_run();
+        if is_new_action {
             assert_eq!(own.queued_since, Some(since), "{} overtakes a call of its name", run.key);
         }
 
@@ -87,6 +88,8 @@ impl Model {
                 assert!(own.slots <= other.slots, "{} takes the slot of {name}: {usages:?}", run.key);
                 if own.slots < other.slots {
                     self.cx.mark(marks::SHARED_FAIRLY);
+                } else if is_new_action {
+                    assert!(Some(since) <= other.queued_since, "{} overtakes a call of {name}", run.key);
                 }
             }
         }
