@@ -240,6 +240,9 @@ impl Log {
         self.contact_at = None;
         self.randomize_election_timer(now);
         self.reads.on_leader_change();
+        if self.reads.len() > 0 {
+            self.flush_soon(now); // their next query needs no leader
+        }
         self.emit_role(out);
     }
 

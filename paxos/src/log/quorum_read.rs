@@ -248,8 +248,12 @@ impl Log {
     }
 
     pub(crate) fn expire_reads(&mut self, now: Time, out: &mut OutboxOf<Self>) {
+        let waiting = self.reads.len();
         while self.reads.len() > 0 && self.reads.oldest() + self.config.outcome_timeout <= now {
             self.reject_read(Refusal::Unconfirmed, out);
+        }
+        if self.reads.len() < waiting {
+            self.start_quorum_read(now, out); // later reads may have waited for the query of these
         }
     }
 

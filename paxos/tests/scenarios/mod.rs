@@ -473,6 +473,36 @@ pub fn a_single_read_leaves_no_wake_due() {
 }
 
 #[test]
+pub fn a_read_does_not_wait_for_the_query_of_an_expired_one() {
+    let mut lab = Lab::with(&[1, 2, 3], &[1, 2, 3], |config| config.outcome_timeout = 4 * ELECTION);
+    let leader = lab.elect();
+    lab.allow(|_, _, body| !matches!(body, Body::AskRead { .. }));
+    lab.net.submit(leader, Command::Read);
+    lab.pass(ELECTION / 20 * 79); // until just before its timeout
+
+    lab.allow(|_, _, _| true);
+    let tag = lab.net.submit(leader, Command::Read);
+    lab.pass(ELECTION / 10);
+    assert_eq!(outcome(&lab, leader, tag), Some("readable"));
+}
+
+#[test]
+pub fn a_leader_that_steps_down_repeats_its_query_immediately() {
+    let mut lab = Lab::new(3);
+    let leader = lab.elect();
+    lab.allow(|_, _, _| false);
+    let tag = lab.net.submit(leader, Command::Read);
+    lab.pass(ELECTION / 20);
+
+    lab.allow(|_, _, _| true);
+    let ballot = lab.status(leader).ballot.next(lab::others(leader)[0]);
+    let nudge = Message { epoch: Index::ZERO, ballot, committed: Index::ZERO, body: Body::Nudge };
+    lab.net.send(ballot.node, leader, nudge);
+    lab.pass(ELECTION / 10);
+    assert_eq!(outcome(&lab, leader, tag), Some("readable"));
+}
+
+#[test]
 pub fn a_read_on_the_leader_broadcasts_its_commit_index() {
     const HOP: Duration = Duration::from_micros(10);
     let mut lab = Lab::new(3);
