@@ -34,7 +34,7 @@ pub(crate) struct Epochs {
     list: Vec<Epoch>,
     current: Epoch,
     /// Where the next epoch begins; [`Index::END`] if none is proposed.
-    next: Index,
+    pub(super) next: Index,
 }
 
 impl Epochs {

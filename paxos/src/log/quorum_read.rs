@@ -21,29 +21,29 @@ use crate::shared::timeout::{Retry, oldest};
 pub(crate) struct Reads {
     /// Oldest first: the reads that have an index, those of the open request, and those that no request
     /// includes yet. The indices never decrease from one read to the next.
-    waiting: VecDeque<Waiting>,
+    pub(super) waiting: VecDeque<Waiting>,
     /// How many of them have an index.
-    confirmed: usize,
+    pub(super) confirmed: usize,
     /// The number of the latest request.
     sequence: u64,
     /// When the latest request began.
     asked_at: Time,
-    query: Option<Query>,
+    pub(super) query: Option<Query>,
 }
 
 #[derive(Clone, Copy, Debug)]
-struct Waiting {
+pub(super) struct Waiting {
     tag: Tag,
-    since: Time,
+    pub(super) since: Time,
     /// What must be delivered before the read.
-    index: Option<Index>,
+    pub(super) index: Option<Index>,
 }
 
 #[derive(Clone, Debug)]
-struct Query {
+pub(super) struct Query {
     /// How many reads without an index it is for. A request for none can still lower the indices of earlier reads.
-    reads: usize,
-    responses: Tally,
+    pub(super) reads: usize,
+    pub(super) responses: Tally,
     /// The highest index in any response.
     upto: Index,
     retry: Retry,

@@ -39,7 +39,7 @@ pub(crate) struct Readiness {
     waiting: VecDeque<Waiting>,
     round: Option<Round>,
     /// The node whose probe waits for this node's disk. Others are ignored meanwhile, and retransmitted.
-    probed_by: Option<NodeId>,
+    pub(super) probed_by: Option<NodeId>,
 }
 
 #[derive(Clone, Debug)]
@@ -93,7 +93,7 @@ impl Readiness {
 impl Log {
     pub(crate) fn await_readiness(&mut self, now: Time, tag: Tag, voters: Voters) {
         self.proposals.readiness.waiting.push_back(Waiting { tag, voters, since: now });
-        self.expire_at = now; // a leader probes immediately
+        self.expire_at = self.expire_at.min(now); // a leader probes immediately
         self.flush_soon(now);
     }
 

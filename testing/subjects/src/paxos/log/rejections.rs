@@ -121,6 +121,17 @@ impl Invariant<Cluster> for RejectionsAreDue {
         }
         load.check_count(log)
     }
+
+    /// The windows of healed followers are free. The node itself checks that acknowledged entries occupy none.
+    fn at_rest(&mut self, view: &View<'_, Cluster>) -> Result<(), String> {
+        for log in view.core().iter().filter_map(|id| view.node(id)?.machine()) {
+            let mut healed = log.progress().filter(|follower| view.core().contains(follower.id));
+            if let Some(follower) = healed.find(|follower| follower.matched < log.status().last.index) {
+                return Err(format!("{follower:?} has not acknowledged the log of {:?}", log.status()));
+            }
+        }
+        Ok(())
+    }
 }
 
 impl Load {
