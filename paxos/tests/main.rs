@@ -6,6 +6,7 @@ mod design;
 mod embedding;
 mod laws;
 mod log;
+mod log_explore;
 mod log_limits;
 mod log_overload;
 mod log_repair;

@@ -15,6 +15,8 @@ mod large_commands;
 #[path = "../../../testing/subjects/tests/logs/links.rs"]
 mod links;
 
+#[path = "../../tests/log_explore.rs"]
+mod log_explore;
 #[path = "../../tests/log_limits.rs"]
 mod log_limits;
 #[path = "../../tests/log_overload.rs"]

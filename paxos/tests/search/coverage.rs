@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use quorate_paxos::log::{Body, Event, Refusal, Role, Status, Vote};
+use quorate_paxos::log::{Body, Event, LogId, Refusal, Role, Status, Vote};
 
 use super::{network::Envelope, node::Node};
 
@@ -14,9 +14,12 @@ const EMPTY_STATE: &str = "restores an empty state";
 const NOT_READY: &str = "rejects a change whose voters are not ready";
 const CHANGED: &str = "completes a change";
 const FILLED: &str = "has exactly the free bytes that it should have";
+const IMPORTED: &str = "fetches the state of a bootstrap";
+const REGROWN: &str = "completes a command after it has joined a bootstrapped cluster";
 
 /// The situations that the runs with all inputs must reach.
-pub(super) const OF_INPUTS: [&str; 5] = [KEEPALIVE, EMPTY_STATE, NOT_READY, CHANGED, FILLED];
+pub(super) const OF_INPUTS: [&str; 7] =
+    [KEEPALIVE, EMPTY_STATE, NOT_READY, CHANGED, FILLED, IMPORTED, REGROWN];
 
 /// A node has been told of a partial message.
 pub(super) fn count_keepalive(coverage: &mut Coverage, responds: bool) {
@@ -28,9 +31,13 @@ pub(super) fn count_filled(coverage: &mut Coverage) {
     add(coverage, &[(FILLED, true)]);
 }
 
-/// A node of a run with all inputs has emitted an event.
-pub(super) fn count_event(coverage: &mut Coverage, node: &Node, event: &Event) {
+/// A node of a run with all inputs has emitted an event. `imported` is where the latest bootstrap has started.
+pub(super) fn count_event(coverage: &mut Coverage, node: &Node, event: &Event, imported: Option<LogId>) {
+    let has_joined = imported.is_some() && node.load.config.joins;
+    let restored = if let Event::Restore { snapshot } = event { Some(snapshot.last) } else { None };
     let situations = [
+        (IMPORTED, has_joined && restored == imported),
+        (REGROWN, has_joined && matches!(event, Event::Proposed { .. })),
         (EMPTY_STATE, matches!(event, Event::Restore { snapshot } if snapshot.bytes() == 0)),
         (NOT_READY, matches!(event, Event::Refused { refusal: Refusal::NotReady, .. })),
         (CHANGED, matches!(event, Event::Proposed { tag, .. } if !node.writes.contains_key(tag))),

@@ -38,7 +38,7 @@ pub(crate) fn hostile_runs_with_full_logs_keep_the_invariants() {
 }
 
 #[test]
-fn hostile_runs_with_every_input_keep_the_invariants() {
+pub(crate) fn hostile_runs_with_every_input_keep_the_invariants() {
     let mut coverage = Coverage::new();
     for seed in depth::seeds(300) {
         let limits = if seed % 2 == 0 { Limits::Ample } else { Limits::Tight };

@@ -21,6 +21,7 @@ impl Cluster<'_> {
             8..10 => self.compact_wrongly(at),
             10 => self.nodes[at].compact_all(self.dice.pick(&[0, 0, 1]), &mut self.dice),
             11..40 => self.receive_partial(at),
+            40 if self.dice.hits(40) => self.lose_majority(),
             _ => {}
         }
     }
