@@ -61,8 +61,8 @@ impl Run {
         Self { rng, lab, members, flight: Vec::new(), ledger, zeros, writes: 0, outcomes: Vec::new() }
     }
 
-    /// Takes one step if any is due by this time, and returns the number of its events.
-    fn step(&mut self, end: Time) -> Option<usize> {
+    /// Takes one step if any is due by this time, and returns its node.
+    fn step(&mut self, end: Time) -> Option<NodeId> {
         let id = self.lab.next_step(end)?;
         for (from, to, message) in self.lab.lost() {
             self.flight.push(Envelope { from: from.0, to: to.0, message });
@@ -73,9 +73,8 @@ impl Run {
             self.check_step(&events);
         }
 
-        let count = events.len();
         self.outcomes.extend(events);
-        Some(count)
+        Some(id)
     }
 
     fn check_step(&mut self, events: &[Event]) {
@@ -95,6 +94,7 @@ impl Run {
         for (tag, change) in changes {
             self.ledger.check_change(self.lab.now(), tag, change);
         }
+        self.ledger.check_held_writes();
         self.ledger.check_status(self.lab.now(), &self.lab.node(WRITER).expect("it runs").status());
     }
 
@@ -145,12 +145,7 @@ impl Run {
 
             self.wait(Duration::ZERO);
             self.lab.send(NodeId(envelope.from), NodeId(envelope.to), envelope.message);
-            let events = self.step(self.lab.now());
-
-            // A held write may wait for one more message after the outcome that has freed its window.
-            if NodeId(envelope.to) == WRITER && events == Some(0) {
-                self.ledger.check_held_writes();
-            }
+            self.step(self.lab.now());
         }
     }
 

@@ -141,6 +141,29 @@ pub(crate) fn held_writes_are_issued_in_the_order_of_their_submission() {
     assert_eq!(lab.values(1, "key"), ["a", "b", "c"]);
 }
 
+#[test]
+fn a_held_deletion_does_not_starve_behind_later_writes() {
+    let window = 4 << 20;
+    let mut lab = Lab::with(2, |config| config.value_bytes_max = 4 * window);
+    let seen = lab.put(1, "key", "v", &nobody());
+    lab.deliver(|_| true);
+
+    // While the deletion reads its key, a later write fills the window, and another one is held.
+    lab.submit(1, put("key", None, Copies::All, &seen));
+    for bytes in [window, 4 * window] {
+        let value = Some(vec![0; bytes].into());
+        lab.submit(
+            1,
+            Command::Put { key: bytes.to_string().into(), value, copies: Copies::All, seen: nobody() },
+        );
+    }
+    while lab.status(1).requests == 3 {
+        let Envelope { from, to, message } = lab.flight.remove(0);
+        lab.receive(from, to, message);
+    }
+    assert!(lab.values(1, "key").is_empty(), "the deletion is next");
+}
+
 /// A write on node 1 would exceed `siblings_max`, and node 3 never responds to its read. Returns the token of the
 /// value that is in its way.
 fn with_a_write_that_waits_for_a_merge() -> (Lab, Seen) {
