@@ -16,6 +16,7 @@
 // | the node | `state.rs`, `step.rs` | the state of the node and its peers, and the dispatch of each input |
 // | | `image.rs` | the durable state, how a record changes it, and the deltas from it |
 // | | `keys.rs`, `dot_index.rs` | the versions of each key, and the index that finds what a peer lacks |
+// | | `invariants.rs` | what a debug build checks after each step |
 // | commands | `request.rs` | a command from its submission to its event, and the next session token |
 // | | `quorum_read.rs` | when a read may return, and read repair |
 // | | `write.rs`, `pending.rs` | whether a write is issued or rejected, and the writes that wait for the disk |
@@ -44,6 +45,8 @@ mod gaps;
 mod image;
 mod inbox;
 mod interval;
+#[cfg(debug_assertions)]
+mod invariants;
 mod keys;
 mod later;
 mod loss;

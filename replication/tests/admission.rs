@@ -3,6 +3,7 @@
 //! Each step of that node is compared with an independent count of its slots and bytes. Afterwards, all of them
 //! must be free again.
 
+pub(crate) mod hot_key;
 mod ledger;
 
 use core::{mem, time::Duration};
@@ -15,7 +16,7 @@ use quorate_sim::depth;
 use self::ledger::{Change, Ledger, Reached};
 use crate::lab::{Envelope, any, nobody};
 
-/// The only node that gets writes.
+/// The node that gets all writes that the ledger counts.
 const WRITER: NodeId = NodeId(1);
 const LEVELS: [Copies; 5] = [Copies::One, Copies::Majority, Copies::Majority, Copies::All, Copies::All];
 const KIB: usize = 1 << 10;
@@ -25,7 +26,14 @@ const fn millis(millis: u64) -> Duration {
     Duration::from_millis(millis)
 }
 
+#[derive(Clone, Copy, PartialEq)]
+enum Workload {
+    ManyKeys,
+    OneKey,
+}
+
 struct Run {
+    workload: Workload,
     rng: Rng,
     lab: Lab<Store>,
     members: Vec<u64>,
@@ -40,16 +48,21 @@ struct Run {
 }
 
 impl Run {
-    fn new(seed: u64, zeros: Bytes) -> Self {
+    fn new(seed: u64, zeros: Bytes, workload: Workload) -> Self {
         let mut rng = Rng::new(seed);
         let members: Vec<_> = (1..=any(&mut rng, &[1, 2, 3, 3, 3, 4])).collect();
-        let config = Config {
+        let mut config = Config {
             requests_max: any(&mut rng, &[4, 16, 50]),
             siblings_max: any(&mut rng, &[1, 2, 1_000]),
             bytes_max: any(&mut rng, &[20 * MIB, usize::MAX, usize::MAX]),
             value_bytes_max: zeros.len(),
             ..Config::new(WRITER, members.iter().copied().map(NodeId))
         };
+        if workload == Workload::OneKey {
+            config.requests_max = 32;
+            config.siblings_max = any(&mut rng, &[2, 3, 8]);
+            config.give_up_after = millis(400);
+        }
 
         let mut lab = Lab::with_seed(seed);
         lab.lose(|_, _, _| true);
@@ -58,7 +71,17 @@ impl Run {
         }
 
         let ledger = Ledger::new(seed, config);
-        Self { rng, lab, members, flight: Vec::new(), ledger, zeros, writes: 0, outcomes: Vec::new() }
+        Self {
+            workload,
+            rng,
+            lab,
+            members,
+            flight: Vec::new(),
+            ledger,
+            zeros,
+            writes: 0,
+            outcomes: Vec::new(),
+        }
     }
 
     /// Takes one step if any is due by this time, and returns its node.
@@ -69,7 +92,7 @@ impl Run {
         }
 
         let events: Vec<_> = self.lab.take_events().into_iter().map(|(_, event)| event).collect();
-        if id == WRITER {
+        if id == WRITER && self.workload == Workload::ManyKeys {
             self.check_step(&events);
         }
 
@@ -85,12 +108,12 @@ impl Run {
         for record in self.lab.unsynced(WRITER) {
             let Record::Write { value: Some(value), .. } = record else { continue };
             if let Some(tag) = self.ledger.unissued_write_of(value) {
-                changes.push((tag, Change::Issued));
+                // A write is issued before the outcomes of later commands.
+                let later = changes.iter().position(|(other, _)| *other > tag);
+                changes.insert(later.unwrap_or(changes.len()), (tag, Change::Issued));
             }
         }
 
-        // A node handles its commands in the order of their submission.
-        changes.sort_by_key(|(tag, _)| *tag);
         for (tag, change) in changes {
             self.ledger.check_change(self.lab.now(), tag, change);
         }
@@ -106,6 +129,9 @@ impl Run {
     fn submit(&mut self, command: Command) {
         self.wait(Duration::ZERO);
         let tag = self.lab.submit(WRITER, command.clone());
+        if self.workload == Workload::OneKey {
+            return;
+        }
         self.ledger.submit(self.lab.now(), tag, command);
 
         self.step(self.lab.now());
@@ -158,6 +184,7 @@ impl Run {
 
     fn act(&mut self) {
         match self.rng.below(16) {
+            0..5 if self.workload == Workload::OneKey => self.burst_on_one_key(),
             0..5 => self.burst(),
             5..11 => {
                 let mut among = self.members.clone();
@@ -186,7 +213,11 @@ impl Run {
         }
         self.exchange(&members, 250);
         for id in &members {
-            self.ledger.check_at_rest(&self.lab.node(NodeId(*id)).expect("it runs").status());
+            let status = self.lab.node(NodeId(*id)).expect("it runs").status();
+            match self.workload {
+                Workload::ManyKeys => self.ledger.check_at_rest(&status),
+                Workload::OneKey => assert!(status.requests == 0 && status.deleted == 0, "{status:?}"),
+            }
         }
 
         self.outcomes.clear();
@@ -208,7 +239,7 @@ pub(crate) fn rejections_are_due_and_all_capacity_returns() {
     let zeros = Bytes::from(vec![0; 5 * MIB]);
     let mut reached = Reached::default();
     for seed in depth::seeds(600) {
-        let mut run = Run::new(seed, zeros.clone());
+        let mut run = Run::new(seed, zeros.clone(), Workload::ManyKeys);
         run.exchange(&run.members.clone(), 10);
         for _ in 0..60 {
             run.act();

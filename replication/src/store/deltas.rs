@@ -24,18 +24,18 @@ pub(crate) struct Entry {
 
 #[derive(Clone, Default)]
 pub(crate) struct Deltas {
-    origins: BTreeMap<Origin, Sequence>,
+    pub(super) origins: BTreeMap<Origin, Sequence>,
     bytes: usize,
 }
 
 /// The deltas of one origin.
 #[derive(Clone, Default)]
-struct Sequence {
+pub(super) struct Sequence {
     /// Sorted, and without overlaps.
-    entries: VecDeque<Entry>,
+    pub(super) entries: VecDeque<Entry>,
     /// The same intervals, with adjacent ones joined. So finding a gap does not take longer with more entries.
-    runs: VecDeque<Interval>,
-    bytes: usize,
+    pub(super) runs: VecDeque<Interval>,
+    pub(super) bytes: usize,
 }
 
 impl Sequence {

@@ -46,11 +46,11 @@ pub(crate) struct Download {
     has_late_chunk: bool,
     stage: Stage,
     /// The ticket of the last chunk, until that is durable.
-    unsynced: Option<Ticket>,
+    pub(super) unsynced: Option<Ticket>,
     /// The chunk whose sync is being timed.
     timed: Option<(Ticket, Time)>,
     /// Chunks that wait for an earlier one.
-    early: Deltas,
+    pub(super) early: Deltas,
     pub(crate) gaps: GapRequests,
     /// The latest round at the time of the last request or acknowledgement.
     requested_in: u64,
@@ -97,7 +97,7 @@ impl Download {
     }
 
     /// All that the transfer may still bring; `None` if it waits for no chunk.
-    fn rest(&self) -> Option<Interval> {
+    pub(super) fn rest(&self) -> Option<Interval> {
         match &self.stage {
             Stage::First => Interval::new(self.origin, 0, u64::MAX),
             Stage::After(end) => Interval::new(self.origin, end.upto.total(), u64::MAX),

@@ -26,7 +26,7 @@ impl Report {
         Self { state, wants_ack: false, is_answer: false, answered: 0, counted: None }
     }
 
-    fn bytes(&self) -> usize {
+    pub(super) fn bytes(&self) -> usize {
         let origins = self.state.len() + self.counted.as_ref().map_or(0, Clock::len);
         size_of::<Self>() + size_of::<Dot>() * origins
     }
@@ -35,11 +35,11 @@ impl Report {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Inbox {
     /// In the order of their states, with the times of their arrival.
-    reports: VecDeque<(Time, Report)>,
+    pub(super) reports: VecDeque<(Time, Report)>,
     /// The sum of their sizes.
     bytes: usize,
     /// How many of them want an acknowledgement.
-    acks_wanted: usize,
+    pub(super) acks_wanted: usize,
     /// Whether a state may lack writes of the one before it. Only a lost disk causes that.
     is_forked: bool,
 }
@@ -125,12 +125,6 @@ impl Inbox {
         let (_, report) = pop_front_if(&mut self.reports, |(_, report)| condition(&report.state))?;
         self.bytes -= report.bytes();
         self.acks_wanted -= usize::from(report.wants_ack);
-
-        debug_assert_eq!(self.bytes == 0, self.reports.is_empty(), "the size and the reports disagree");
-        debug_assert!(
-            self.acks_wanted <= self.reports.len(),
-            "a removed report still wants an acknowledgement"
-        );
         Some(report)
     }
 }

@@ -22,7 +22,7 @@ use crate::clock::Clock;
 const CHECK_EVERY: Duration = Duration::from_millis(100);
 
 impl Peer {
-    fn gap_requests(&self) -> [&GapRequests; 2] {
+    pub(super) fn gap_requests(&self) -> [&GapRequests; 2] {
         [&self.own_gaps, &self.relayed_gaps]
     }
 

@@ -52,10 +52,8 @@ struct Slot {
 impl Hash for RequestTable {
     fn hash<H: Hasher>(&self, state: &mut H) {
         self.len().hash(state);
-        for slot in iter::successors(self.oldest, |slot| self.slots[*slot].newer) {
-            if let Some(request) = &self.slots[slot].request {
-                request.hash(state);
-            }
+        for (_, request) in self.iter() {
+            request.hash(state);
         }
     }
 }
@@ -69,6 +67,11 @@ impl RequestTable {
         self.oldest.is_none()
     }
 
+    /// The commands, from the oldest to the newest.
+    pub(super) fn iter(&self) -> impl Iterator<Item = (RequestId, &Request)> {
+        iter::successors(self.oldest, |slot| self.slots[*slot].newer).filter_map(|slot| self.at(slot))
+    }
+
     /// The earliest deadline.
     pub(crate) fn due(&self) -> Option<Time> {
         self.oldest().map(|(_, oldest)| oldest.due)
@@ -76,6 +79,10 @@ impl RequestTable {
 
     fn oldest(&self) -> Option<(RequestId, &Request)> {
         let slot = self.oldest?;
+        self.at(slot)
+    }
+
+    fn at(&self, slot: usize) -> Option<(RequestId, &Request)> {
         let Slot { number, request, .. } = &self.slots[slot];
         Some((RequestId { number: *number, slot }, request.as_ref()?))
     }

@@ -35,7 +35,7 @@ impl Progress {
 }
 
 /// One change that a command waits for.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq)]
 pub(crate) enum Wait {
     /// The counter reaches the target.
     Counter { counter: Counter, target: u64 },

@@ -138,7 +138,7 @@ impl Store {
     }
 
     /// The reason to reject this write, if any. It would replace only the values that the caller has read.
-    fn refusal(&self, key: &[u8], value: Option<&Bytes>, token: &Seen) -> Option<Refusal> {
+    pub(super) fn refusal(&self, key: &[u8], value: Option<&Bytes>, token: &Seen) -> Option<Refusal> {
         let held = self.disk.keys.get(key);
         let Some(value) = value else {
             // Deletes free space, so no size limit applies.
