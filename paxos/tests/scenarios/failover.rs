@@ -190,3 +190,28 @@ pub fn a_node_with_a_much_shorter_election_timeout_leads_first() {
         assert_eq!(lab.leader(), Some(preferred));
     }
 }
+
+#[test]
+pub fn a_proposal_ends_in_time_although_a_later_one_gets_a_lower_index() {
+    let mut lab = Lab::with(&[1, 2, 3], &[1, 2, 3], |config| config.outcome_timeout = 20 * ELECTION);
+    let former = lab.elect();
+    lab.pass(ELECTION);
+    lab.allow(move |from, to, _| from != former.0 && to != former.0);
+    let tags = ["a", "b", "c", "d"].map(|text| lab.propose(former, text));
+    lab.pass(10 * ELECTION);
+
+    // The former leader learns of the new one, but gets no entries that would replace its own.
+    let leader = lab.elect();
+    lab.propose(leader, "e");
+    lab.pass(ELECTION);
+    lab.allow(move |_, to, body| match body {
+        Body::Accept { entries, .. } => to != former.0 || entries.is_empty(),
+        Body::Fetched { .. } => false,
+        _ => true,
+    });
+    lab.propose(former, "f");
+    lab.pass(10 * ELECTION);
+
+    assert_eq!(lab.applied(leader), ["e", "f"]);
+    assert_eq!(tags.map(|tag| outcome(&lab, former, tag)), [Some("unknown"); 4]);
+}

@@ -1,11 +1,12 @@
-//! An independent count of a node's commands and bytes. Each immediate rejection must be due by it.
+//! An independent count of a node's commands and bytes. Each immediate rejection must be due by it, and no
+//! command may outlast its timeout.
 
 use core::slice;
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use quorate_machine::{Rejected, Tag, Time};
-use quorate_paxos::log::{Command, Config, Log, Payload, Refusal};
+use quorate_paxos::log::{Command, Config, Event, Log, Payload, Refusal};
 
 /// What an entry takes besides its payload.
 const ENTRY_BYTES: usize = 32;
@@ -14,8 +15,17 @@ const MESSAGE_BYTES: usize = 128;
 
 pub(super) struct Load {
     pub(super) config: Config,
-    /// The commands without an outcome, except compactions, each with the size of its entries.
-    open: BTreeMap<Tag, usize>,
+    /// The commands without an outcome, except compactions.
+    open: BTreeMap<Tag, Open>,
+    /// When the node was last polled until it had no effect left.
+    polled_at: Time,
+}
+
+struct Open {
+    /// The size of its entries.
+    bytes: usize,
+    expires_at: Time,
+    is_change: bool,
 }
 
 pub(super) fn payloads(command: &Command) -> &[Bytes] {
@@ -42,7 +52,7 @@ fn logged_bytes(log: &Log) -> usize {
 
 impl Load {
     pub(super) const fn new(config: Config) -> Self {
-        Self { config, open: BTreeMap::new() }
+        Self { config, open: BTreeMap::new(), polled_at: Time::ZERO }
     }
 
     pub(super) fn is_idle(&self) -> bool {
@@ -53,6 +63,7 @@ impl Load {
     pub(super) fn on_submit(
         &mut self,
         log: &Log,
+        now: Time,
         command: &Command,
         result: Result<Tag, Rejected<Command, Refusal>>,
     ) -> Option<Tag> {
@@ -63,7 +74,9 @@ impl Load {
         match result {
             Ok(tag) => {
                 assert!(invalid.is_none() && has_slot, "{command:?} is accepted");
-                self.open.insert(tag, bytes);
+                let expires_at = now + self.config.outcome_timeout;
+                let is_change = matches!(command, Command::ChangeVoters(_));
+                self.open.insert(tag, Open { bytes, expires_at, is_change });
                 Some(tag)
             }
             Err(rejected) => {
@@ -94,16 +107,23 @@ impl Load {
 
     /// An open command counts twice if it is in the log already. [`Self::check_free_bytes`] is exact.
     fn lacks_bytes(&self, log: &Log, bytes: usize) -> bool {
-        let open: usize = self.open.values().sum();
+        let open: usize = self.open.values().map(|open| open.bytes).sum();
         bytes > 0 && logged_bytes(log) + open + bytes > self.config.log_bytes_max
     }
 
-    pub(super) fn on_outcome(&mut self, tag: Tag) {
-        self.open.remove(&tag);
+    pub(super) fn on_outcome(&mut self, tag: Tag, event: &Event) {
+        let Some(open) = self.open.remove(&tag) else { return };
+
+        // The timeout of a membership change begins again when its voters are ready.
+        if !open.is_change || matches!(event, Event::Refused { refusal: Refusal::NotReady, .. }) {
+            assert!(self.polled_at < open.expires_at, "{event:?} is later than its timeout");
+        }
     }
 
     /// Call it when all events have been handled.
-    pub(super) fn check_count(&self, log: &Log) {
+    pub(super) fn on_polled(&mut self, log: &Log, now: Time) {
+        self.polled_at = now;
+
         let status = log.status();
         assert_eq!(status.outstanding, self.open.len(), "a node miscounts its commands: {status:?}");
     }
