@@ -50,7 +50,7 @@ const SIMULATIONS: &[hunt::Simulation] = &[
     ("durability", 1_000, plan, |mutant| Seeded::in_plans(mutant, CLUSTER).by("what is sent is durable")),
     ("values", 1_000, plan, |mutant| Seeded::in_plans(mutant, CLUSTER).by("the values match the clock")),
     ("aimed", 200, aimed::plan, |mutant| Seeded::in_plans(mutant, CLUSTER).by(CONTRACT)),
-    ("bursts", 300, bursts::plan, |mutant| Seeded::in_plans(mutant, CLUSTER)),
+    ("bursts", 300, bursts::plan, |mutant| Seeded::in_plans(mutant, CLUSTER).by(CONTRACT).by("no panic")),
     ("mixed", 1_500, plan, |mutant| Seeded::in_plans(mutant, Cluster { copies: Copies::One }).by(CONTRACT)),
 ];
 
