@@ -7,6 +7,7 @@ pub(crate) mod hot_key;
 mod ledger;
 
 use core::{mem, time::Duration};
+use std::collections::VecDeque;
 
 use bytes::Bytes;
 use quorate_machine::{Lab, NodeId, Rng, Time};
@@ -101,24 +102,30 @@ impl Run {
     }
 
     fn check_step(&mut self, events: &[Event]) {
-        let mut changes = Vec::new();
-        for event in events {
-            changes.push((event.tag().expect("no disk is lost"), Change::Ended(event)));
-        }
+        let now = self.lab.now();
+        let mut outcomes: VecDeque<_> =
+            events.iter().map(|event| (event.tag().expect("no disk is lost"), event)).collect();
+
         for record in self.lab.unsynced(WRITER) {
             let Record::Write { value: Some(value), .. } = record else { continue };
-            if let Some(tag) = self.ledger.unissued_write_of(value) {
-                // A write is issued before the outcomes of later commands.
-                let later = changes.iter().position(|(other, _)| *other > tag);
-                changes.insert(later.unwrap_or(changes.len()), (tag, Change::Issued));
+            let Some(write) = self.ledger.unissued_write_of(value) else { continue };
+
+            // A write is issued before the outcomes of later commands, unless one of them has to open its window.
+            while let Some(&(tag, event)) = outcomes.front() {
+                let follows_older = outcomes.iter().any(|(other, _)| *other < write);
+                if !follows_older && self.ledger.may_admit(now, write) {
+                    break;
+                }
+                outcomes.pop_front();
+                self.ledger.check_change(now, tag, Change::Ended(event));
             }
+            self.ledger.check_change(now, write, Change::Issued);
         }
 
-        for (tag, change) in changes {
-            self.ledger.check_change(self.lab.now(), tag, change);
+        for (tag, event) in outcomes {
+            self.ledger.check_change(now, tag, Change::Ended(event));
         }
-        self.ledger.check_held_writes();
-        self.ledger.check_status(self.lab.now(), &self.lab.node(WRITER).expect("it runs").status());
+        self.ledger.check_status(now, &self.lab.node(WRITER).expect("it runs").status());
     }
 
     fn wait(&mut self, span: Duration) {
@@ -171,7 +178,12 @@ impl Run {
 
             self.wait(Duration::ZERO);
             self.lab.send(NodeId(envelope.from), NodeId(envelope.to), envelope.message);
-            self.step(self.lab.now());
+            let stepped = self.step(self.lab.now());
+
+            // If a timeout has opened a window, its held writes may wait until the next message.
+            if stepped == Some(WRITER) {
+                self.ledger.check_held_writes();
+            }
         }
     }
 

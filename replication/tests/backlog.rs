@@ -164,6 +164,27 @@ fn a_held_deletion_does_not_starve_behind_later_writes() {
     assert!(lab.values(1, "key").is_empty(), "the deletion is next");
 }
 
+#[test]
+fn a_held_write_survives_the_timeout_of_an_earlier_one() {
+    let window = 4 << 20;
+    let mut lab = Lab::with(2, |config| config.value_bytes_max = window);
+    let large = |key: &'static str| {
+        let value = Some(vec![0; window].into());
+        Command::Put { key: key.into(), value, copies: Copies::All, seen: nobody() }
+    };
+
+    let first = lab.submit(1, large("first"));
+    lab.work(Duration::from_millis(2_900));
+    let held = lab.submit(1, put("key", Some("v"), Copies::All, &nobody()));
+    lab.work(Duration::from_millis(100));
+    assert_eq!(lab.outcome(first), Some(Event::Unknown { tag: first }));
+
+    // The load goes on, and the link recovers.
+    lab.submit(1, large("next"));
+    lab.deliver_among(&[1, 2]);
+    assert!(has_succeeded(&lab, held), "{:?}", lab.outcome(held));
+}
+
 /// A write on node 1 would exceed `siblings_max`, and node 3 never responds to its read. Returns the token of the
 /// value that is in its way.
 fn with_a_write_that_waits_for_a_merge() -> (Lab, Seen) {

@@ -79,8 +79,11 @@ impl Store {
             Wait::Counter { counter: Counter::Stored { .. }, .. } if self.has_reported_loss => false,
             Wait::Counter { counter, target } => self.has_reached(*counter, *target),
             Wait::FirstWrite(origin) => self.disk.seen.get(*origin) > 0,
-            Wait::Window(Copies::All) => !self.all_writes.is_full(),
-            Wait::Window(_) => !self.majority_writes.is_full(),
+            Wait::Window(level) => {
+                // After a timeout, a held write could only be rejected.
+                let window = if *level == Copies::All { &self.all_writes } else { &self.majority_writes };
+                !window.is_full() && !window.has_timed_out()
+            }
             Wait::Turn(line) => request.waits.len() == 1 && self.backlog.first_in(line) == Some(id),
             Wait::Key(_) => false, // `must_wait` looks at the key
         }

@@ -160,6 +160,11 @@ impl Ledger {
         write.was_held && (left < self.config.give_up_after / 2 || left < latency * 3 / 2)
     }
 
+    pub(super) fn may_admit(&self, now: Time, tag: Tag) -> bool {
+        let write = &self.open[&tag];
+        self.may_be_free(write) && !self.is_late(now, write)
+    }
+
     /// Checks a command after the step that has submitted it.
     pub(super) fn check_submitted(&mut self, tag: Tag) {
         let Some(mut command) = self.open.remove(&tag) else { return };
