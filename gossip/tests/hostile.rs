@@ -13,15 +13,10 @@ mod small_group;
 
 use std::{collections::BTreeSet, panic::catch_unwind};
 
-use quorate_machine::Rng;
 use quorate_sim::depth;
 
 /// The rare situations that a run has reached.
 type Marks = BTreeSet<&'static str>;
-
-fn pick<T: Clone>(rng: &mut Rng, choices: &[T]) -> T {
-    choices[usize::try_from(rng.below(choices.len() as u64)).expect("an index")].clone()
-}
 
 fn search(seeds: u64, run: fn(u64) -> Marks, required: &[&str]) {
     let mut reached = Vec::new();

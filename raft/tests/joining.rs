@@ -8,7 +8,7 @@ use quorate_raft::{
     Body, Entry, Image, Index, Lab, NodeId, Refusal, Role, Term,
     node::{Builder, Change, Command, Event, RaftNode},
 };
-use quorate_sim::depth;
+use quorate_sim::{depth, harness::pick};
 
 use crate::node::{A, B, C, D, MILLI, SECOND, add, builder, cluster, node, outcome, rejection};
 
@@ -152,10 +152,6 @@ fn drawn(id: NodeId, rng: &mut Rng) -> Builder {
         builder = builder.rejoin(rng.below(u64::MAX));
     }
     builder.configure(|config| config.batch_entries_max = 1)
-}
-
-fn pick(rng: &mut Rng, ids: &[NodeId]) -> NodeId {
-    ids[usize::try_from(rng.below(ids.len() as u64)).unwrap()]
 }
 
 /// Restarts, partitions, compacts and transfers the leadership while two nodes join.

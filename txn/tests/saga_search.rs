@@ -38,10 +38,6 @@ fn one_in(rng: &mut Rng, odds: u64) -> bool {
     rng.below(odds) == 0
 }
 
-fn pick<T: Clone>(rng: &mut Rng, choices: &[T]) -> T {
-    choices[below(rng, choices.len())].clone()
-}
-
 #[test]
 pub(crate) fn random_sagas_keep_the_contract() {
     let mut runs_by_mark = BTreeMap::<_, u64>::new();

@@ -5,8 +5,9 @@ use core::time::Duration;
 
 use quorate_gossip::{Command, NodeId};
 use quorate_machine::Rng;
+use quorate_sim::harness::pick;
 
-use super::{Marks, cluster::Cluster, network::Network, pick};
+use super::{Marks, cluster::Cluster, network::Network};
 
 const STAR: &str = "only one node reaches any other, and broadcasts are lost";
 const FORGOTTEN: &str = "the sides of a partition have forgotten each other, and have no live seed";

@@ -11,9 +11,10 @@ use quorate_gossip::{
     Outbox, Refusal, Status, Tag, Time, Version, Why,
 };
 use quorate_machine::Rng;
+use quorate_sim::harness::pick;
 use quorate_subjects::gossip::Driven;
 
-use super::{Marks, pick};
+use super::Marks;
 
 const FULL_AGAIN: &str = "the table is full a second time";
 const VERDICT: &str = "another node's verdict is accepted";

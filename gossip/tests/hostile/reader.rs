@@ -9,13 +9,13 @@ use quorate_gossip::{
     Body, Claim, Config, Effect, Entry, Input, InputOf, Machine, Message, NodeId, Outbox, Status, Time,
 };
 use quorate_machine::Rng;
+use quorate_sim::harness::pick;
 use quorate_subjects::gossip::Driven;
 
 use self::publisher::{PUBLISHER, State};
 use super::{
     Marks,
     oracle::{Oracle, RESYNCS},
-    pick,
 };
 
 const AHEAD: &str = "the publisher is declared dead after a page that is ahead of its claim";

@@ -5,8 +5,9 @@ use core::time::Duration;
 
 use quorate_gossip::{Bytes, Command, NodeId};
 use quorate_machine::Rng;
+use quorate_sim::harness::pick;
 
-use super::{Marks, cluster::Cluster, network::Network, pick};
+use super::{Marks, cluster::Cluster, network::Network};
 
 const KEYS: u64 = 8;
 /// A message has space for a large value, but not for a small one as well.

@@ -4,7 +4,7 @@ use quorate_hashring::{
     AddReason, Anchor, Elastic, Hashing, KeyHash, Node, NodeIx, Nodes, Place, Weight, jump_back,
 };
 use quorate_machine::Rng;
-use quorate_sim::depth;
+use quorate_sim::{depth, harness::shuffle};
 
 /// The definition in section 3 of the paper: each removed bucket stores the list of all buckets that
 /// remained.
@@ -144,9 +144,7 @@ pub(crate) fn an_adversary_cannot_make_lookups_slow() {
 
     let mut shuffled: Vec<_> = (0..nodes).collect();
     let mut rng = Rng::new(3);
-    for end in (1..nodes).rev() {
-        shuffled.swap(end as usize, usize::try_from(rng.below(u64::from(end) + 1)).expect("small"));
-    }
+    shuffle(&mut rng, &mut shuffled);
     assert_fast_without(uncapped, shuffled.into_iter().take(nodes as usize - 1), 12 * 12 / 2);
 }
 

@@ -10,7 +10,7 @@ use quorate_hashring::{
     plan::{Action, MoveLimits, Progress, Region, Schedule, Stage, Step, StepError},
 };
 use quorate_machine::Rng;
-use quorate_sim::depth;
+use quorate_sim::{depth, harness::shuffle};
 
 use super::{
     plans::{change_nodes, range_maps, range_plan, ring, ring_of},
@@ -101,9 +101,7 @@ fn check_waves<R: Region>(plan: &Plan<R>, rng: &mut Rng) {
     for mut wave in schedule.waves() {
         assert!(!wave.is_empty(), "an empty wave");
         within(&wave, limits, &size);
-        for i in (1..wave.len()).rev() {
-            wave.swap(i, usize::try_from(rng.below(i as u64 + 1)).unwrap_or(0));
-        }
+        shuffle(rng, &mut wave);
 
         for step in &wave {
             cluster.carry_out(step);

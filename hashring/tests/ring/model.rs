@@ -5,6 +5,7 @@ use std::num::NonZeroU32;
 
 use quorate_hashring::{Elastic as _, Hashing, KeyHash, Node, NodeIx, Place as _, Ring, Weight};
 use quorate_machine::Rng;
+use quorate_sim::harness::shuffle;
 
 /// The tokens in order. Equal tokens are sorted by name.
 pub(crate) struct Model(pub(crate) Vec<(u64, String)>);
@@ -90,9 +91,7 @@ pub(crate) fn shuffled(per_weight: u32, nodes: &[(String, u32)], random: &mut Rn
 
 pub(crate) fn order(count: usize, random: &mut Rng) -> Vec<usize> {
     let mut order: Vec<usize> = (0..count).collect();
-    for last in (1..count).rev() {
-        order.swap(last, below(random, u32::try_from(last).unwrap_or(0) + 1) as usize);
-    }
+    shuffle(random, &mut order);
     order
 }
 

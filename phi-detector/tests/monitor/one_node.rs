@@ -9,7 +9,7 @@ use quorate_phi_detector::{
     model::AnyModel,
     monitor::{Command, Duty, Event, Message, Monitor},
 };
-use quorate_sim::depth;
+use quorate_sim::{depth, harness::pick};
 
 use super::{
     cluster::{self, BEAT, Watcher, beats, hears},
@@ -32,10 +32,6 @@ struct Search {
     sent: BTreeMap<NodeId, Vec<Stamp>>,
     /// The greatest stamp that was drawn for each peer.
     stamps: BTreeMap<NodeId, Stamp>,
-}
-
-fn pick<T: Copy>(rng: &mut Rng, choices: &[T]) -> T {
-    choices[usize::try_from(rng.below(choices.len() as u64)).unwrap()]
 }
 
 impl Search {

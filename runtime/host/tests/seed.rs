@@ -1,8 +1,9 @@
 //! The seed that a host gives its state machine.
 
-use std::{collections::BTreeSet, convert::Infallible, fs, hash::Hasher};
+use std::{collections::BTreeSet, convert::Infallible, hash::Hasher};
 
 use quorate_host::{Application, Commands, Durable, Host, InputOf, Machine, OutboxOf, Postcard, Time};
+use quorate_sim::harness::copy_directory;
 
 use crate::common::Cluster;
 
@@ -67,10 +68,7 @@ pub(crate) async fn a_constant_seed_does_not_repeat_after_a_wipe_or_a_restore() 
     let first = seed_of_a_start(&mut cluster, "original").await;
 
     let copy = cluster.folder.path().join("copy");
-    fs::create_dir(&copy).unwrap();
-    for file in fs::read_dir(cluster.folder.path().join("original")).unwrap().map(Result::unwrap) {
-        fs::copy(file.path(), copy.join(file.file_name())).unwrap();
-    }
+    copy_directory(&cluster.folder.path().join("original"), &copy);
 
     let restarted = seed_of_a_start(&mut cluster, "original").await;
     let restored = seed_of_a_start(&mut cluster, "copy").await;

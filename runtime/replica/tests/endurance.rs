@@ -13,7 +13,7 @@ use quorate_replica::{
 };
 use quorate_sim::{
     Bandwidth, Endurance, Invariant, Marks, Node, NodeSet, Plan, Step, Subject, View, depth::is_full,
-    invariant,
+    harness::pick, invariant,
 };
 
 use crate::{
@@ -21,7 +21,7 @@ use crate::{
         self, Counter, Counters, Kind, Late,
         driver::{self, Driven, Recover, Start},
         load::{self, FIRST_UNDER_LOAD, LOG_BYTES_MAX},
-        options::{self, Options, pick},
+        options::{self, Options},
         read_sum, same_states, sweep,
     },
     on_leader::{Settings, Sum},
@@ -72,7 +72,7 @@ impl<K: Kind> Server for K {
     fn start(raft: quorate_raft::Config, options: Options, rng: &mut Rng) -> Recover<Self> {
         // With short pieces, writing or restoring the state takes a second.
         let snapshot_log_bytes_min = 2 << 10;
-        let snapshot_piece_bytes = pick(rng, [64, 4 << 10, 4 << 10]);
+        let snapshot_piece_bytes = pick(rng, &[64, 4 << 10, 4 << 10]);
         let config = Config { snapshot_log_bytes_min, snapshot_piece_bytes, ..Config::new(raft) };
         let config = (config, Counters::new(Counter::large(STATE_BYTES)));
         Box::new(move |image, seed, now| Kind::start(config, options, image, seed, now))
@@ -160,7 +160,7 @@ impl<S: Server> Subject for Cluster<S> {
         let mut rng = Rng::new(plan.seed).fork(options::LIMITS_STREAM);
         let mut raft = options.raft(id, S::INITIAL_MEMBERS);
         load::set_limits(&mut raft);
-        raft.log_keep_entries = pick(&mut rng, [0, 4_096]);
+        raft.log_keep_entries = pick(&mut rng, &[0, 4_096]);
         raft.snapshot_part_bytes_max = 256;
         (options, S::start(raft, options, &mut rng))
     }

@@ -15,12 +15,13 @@ use quorate_sim::{
     Trigger, View, Who,
     depth::{scaled, seeds},
     generate,
+    harness::pick,
 };
 
 use crate::cluster::{
     driver::{self, Driven, Start},
     marks::is_from_checkpoint,
-    options::{self, Options, pick},
+    options::{self, Options},
     sweep,
 };
 
@@ -147,9 +148,9 @@ impl Subject for Cluster {
         let mut rng = Rng::new(plan.seed).fork(options::LIMITS_STREAM);
         let mut config = config(id, plan.nodes);
         options::draw_limits(&mut config.raft, plan, &mut rng);
-        config.raft.snapshot_part_bytes_max = pick(&mut rng, [4, 64]);
-        config.machine.tick = pick(&mut rng, [None, None, Some(Duration::from_millis(400))]);
-        config.records_max = pick(&mut rng, [1, 10, 10_000, 10_000]);
+        config.raft.snapshot_part_bytes_max = pick(&mut rng, &[4, 64]);
+        config.machine.tick = pick(&mut rng, &[None, None, Some(Duration::from_millis(400))]);
+        config.records_max = pick(&mut rng, &[1, 10, 10_000, 10_000]);
 
         let recover = move |image: Image, seed, now| {
             if options.keeps_state {
@@ -602,7 +603,7 @@ fn sums_despite_lost_disks(seed: u64, rejoins: bool) -> Vec<u64> {
 
         // Any node may restart in the middle of the rejoin.
         lab.run(Duration::from_millis(rng.below(700)));
-        start_member(&mut lab, pick(&mut rng, MEMBERS), records_max, rejoins);
+        start_member(&mut lab, pick(&mut rng, &MEMBERS), records_max, rejoins);
         sums.extend(increment(&mut lab));
     }
     sums

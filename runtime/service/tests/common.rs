@@ -1,6 +1,6 @@
 //! Configurations of clusters in one process, and their starts and stops.
 
-use std::{fs, path::Path};
+use std::path::Path;
 
 use quorate_service::{Address, CertificateFiles, Config, Node, Replicated, block_on};
 use quorate_sim::ports::free_addresses;
@@ -43,13 +43,6 @@ pub(crate) fn start_all(configs: &[Config]) -> Vec<Node<Counter>> {
 pub(crate) fn stop_all<'a, S: Replicated + 'a>(nodes: impl IntoIterator<Item = &'a Node<S>>) {
     for node in nodes {
         block_on(node.stop()).unwrap();
-    }
-}
-
-pub(crate) fn copy_directory(from: &Path, to: &Path) {
-    fs::create_dir(to).unwrap();
-    for file in fs::read_dir(from).unwrap().map(Result::unwrap) {
-        fs::copy(file.path(), to.join(file.file_name())).unwrap();
     }
 }
 

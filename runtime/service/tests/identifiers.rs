@@ -3,6 +3,7 @@
 use std::{collections::BTreeSet, fs, path::Path};
 
 use quorate_service::{Config, Node, Persistent, Sessions, block_on};
+use quorate_sim::harness::copy_directory;
 
 use crate::{
     common::{Site, stop_all},
@@ -93,19 +94,7 @@ fn a_copy_of_a_database_and_its_directory_issues_new_session_ids() {
     let original = tempfile::tempdir().unwrap();
     let copy = tempfile::tempdir().unwrap();
     let before = run(original.path());
-    copy_tree(original.path(), copy.path());
+    copy_directory(original.path(), copy.path());
 
     assert_distinct(&[before, run(original.path()), run(copy.path())].concat());
-}
-
-fn copy_tree(from: &Path, to: &Path) {
-    fs::create_dir_all(to).unwrap();
-    for entry in fs::read_dir(from).unwrap().map(Result::unwrap) {
-        let target = to.join(entry.file_name());
-        if entry.path().is_dir() {
-            copy_tree(&entry.path(), &target);
-        } else {
-            fs::copy(entry.path(), target).unwrap();
-        }
-    }
 }

@@ -3,10 +3,10 @@
 use std::{fs, path::PathBuf};
 
 use quorate_service::{Broken, Ended, Error, MemberProgress, Node, Persistent, Seen, Sessions, block_on};
-use quorate_sim::harness::eventually;
+use quorate_sim::harness::{copy_directory, eventually};
 
 use crate::{
-    common::{Site, copy_directory, stop_all},
+    common::{Site, stop_all},
     kinds::{InMemory, Kind, retry},
     logged::{logged, wait_for_line},
     tally::Tally,

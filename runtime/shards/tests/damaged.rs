@@ -7,7 +7,7 @@ use std::{
 };
 
 use quorate_shards::{Backup, Config, Layout, Rescue, Shards, block_on};
-use quorate_sim::ports::free_addresses;
+use quorate_sim::{harness::copy_directory, ports::free_addresses};
 use tempfile::TempDir;
 
 use crate::bank::Bank;
@@ -64,10 +64,7 @@ impl Stopped {
     /// A copy of a node's directory, with this damage.
     fn damaged(&self, id: u64, damage: Damage) -> PathBuf {
         let copy = self.data.path().join(format!("{id}-{damage:?}"));
-        fs::create_dir(&copy).unwrap();
-        for file in fs::read_dir(self.directory(id)).unwrap().map(Result::unwrap) {
-            fs::copy(file.path(), copy.join(file.file_name())).unwrap();
-        }
+        copy_directory(&self.directory(id), &copy);
 
         damage.apply(&copy);
         copy

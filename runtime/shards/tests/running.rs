@@ -3,7 +3,10 @@
 use std::{fs, time::Duration};
 
 use quorate_shards::{Config, Ended, Error, Layout, Rescue, Shards, block_on};
-use quorate_sim::{harness::eventually, ports::free_addresses};
+use quorate_sim::{
+    harness::{copy_directory, eventually},
+    ports::free_addresses,
+};
 
 use crate::bank::{Bank, POISON};
 
@@ -120,10 +123,7 @@ fn a_node_does_not_start_again_after_a_conflict() {
 
     run(&[3, 1, 2], 1);
     for id in [1, 2] {
-        fs::create_dir(copy(id)).unwrap();
-        for file in fs::read_dir(data(id)).unwrap().map(Result::unwrap) {
-            fs::copy(file.path(), copy(id).join(file.file_name())).unwrap();
-        }
+        copy_directory(&data(id), &copy(id));
     }
     run(&[3, 1, 2], 50);
 

@@ -8,8 +8,6 @@ mod hlc;
 mod interval_tree;
 mod sets;
 
-use quorate_machine::Rng;
-
 use crate::contest::{Contest, Table};
 pub use crate::vclock::{
     clocks::{Crdts, Quorate, VclockCrate, VectorClock},
@@ -29,11 +27,3 @@ pub const TABLES: [Table<Contest>; 10] = [
     ("encode", encoding::encoding),
     ("decode", encoding::decoding),
 ];
-
-/// The Fisher–Yates shuffle.
-fn shuffle<T>(items: &mut [T], rng: &mut Rng) {
-    for last in (1..items.len()).rev() {
-        let other = usize::try_from(rng.below(last as u64 + 1)).expect("it is an index");
-        items.swap(last, other);
-    }
-}

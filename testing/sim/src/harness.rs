@@ -1,5 +1,5 @@
-//! Child processes, `main` functions, round trips and narrow links for quorate's own tests. This is not part
-//! of the API.
+//! Child processes, `main` functions, round trips, narrow links and random choices for quorate's own tests. This
+//! is not part of the API.
 //!
 //! It adds no dependency, so users of this crate build nothing more for it.
 #![expect(
@@ -14,12 +14,14 @@ mod command;
 pub mod formats;
 mod narrow_links;
 mod process;
+mod random;
 mod runner;
 
 use std::{
-    env,
+    env, fs,
     io::Read as _,
     net::{TcpListener, TcpStream},
+    path::Path,
     process::{Command, ExitCode, Termination, exit},
     sync::LazyLock,
     thread,
@@ -32,6 +34,7 @@ pub use self::{
     command::command,
     narrow_links::NarrowLinks,
     process::Process,
+    random::{pick, shuffle},
     runner::{Test, filter, test},
 };
 pub use crate::{__encode_with_postcard as encode_with_postcard, __run_tests as run_tests};
@@ -94,5 +97,18 @@ pub fn eventually<T>(what: &str, mut condition: impl FnMut() -> Option<T>) -> T 
         }
         assert!(start.elapsed() < TIMEOUT, "timed out waiting for: {what}");
         thread::sleep(POLL_INTERVAL);
+    }
+}
+
+/// Copies the files and subdirectories of `from` into `to`, which it creates if necessary.
+pub fn copy_directory(from: &Path, to: &Path) {
+    fs::create_dir_all(to).unwrap();
+    for entry in fs::read_dir(from).unwrap().map(Result::unwrap) {
+        let target = to.join(entry.file_name());
+        if entry.path().is_dir() {
+            copy_directory(&entry.path(), &target);
+        } else {
+            fs::copy(entry.path(), target).unwrap();
+        }
     }
 }

@@ -2,7 +2,7 @@
 
 use std::{
     collections::BTreeMap,
-    fmt, fs,
+    fmt,
     net::SocketAddr,
     path::{Path, PathBuf},
     time::Duration,
@@ -10,7 +10,7 @@ use std::{
 
 use quorate_host::{Application, Commands, Config, Handle, Host, Identity, Limits, Listener, RunError};
 use quorate_machine::{Durable, NodeId, Tag, Time};
-use quorate_sim::ports::free_addresses;
+use quorate_sim::{harness::copy_directory, ports::free_addresses};
 use quorate_wire::Postcard;
 use serde::{Serialize, de::DeserializeOwned};
 use tempfile::TempDir;
@@ -26,15 +26,7 @@ pub(crate) fn path_of(stored: &str) -> PathBuf {
 /// Copies the stored data, one directory per node, so that the test can write to it.
 pub(crate) fn copy(stored: &str) -> TempDir {
     let copy = tempfile::tempdir().unwrap();
-    let nodes = fs::read_dir(path_of(stored)).unwrap();
-    for node in nodes.map(Result::unwrap) {
-        let to = copy.path().join(node.file_name());
-        fs::create_dir(&to).unwrap();
-        for file in fs::read_dir(node.path()).unwrap().map(Result::unwrap) {
-            fs::copy(file.path(), to.join(file.file_name())).unwrap();
-        }
-    }
-
+    copy_directory(&path_of(stored), copy.path());
     copy
 }
 

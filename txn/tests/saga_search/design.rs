@@ -3,10 +3,11 @@
 use core::time::Duration;
 
 use quorate_machine::Rng;
+use quorate_sim::harness::pick;
 use quorate_txn::saga::executor::{Bytes, Plan};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
-use super::{below, one_in, pick};
+use super::{below, one_in};
 
 /// All plans take the names of their steps from here.
 pub(super) const NAMES: [&str; 12] = ["a", "b", "c", "d", "e", "f", "g", "h", "i", "j", "k", "l"];

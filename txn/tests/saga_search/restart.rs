@@ -1,5 +1,6 @@
 //! Restarts of the node, each of which may deploy changed plans.
 
+use quorate_sim::harness::pick;
 use quorate_txn::saga::{
     End,
     executor::{Image, RecoverError, Saga},
@@ -8,7 +9,7 @@ use quorate_txn::saga::{
 use super::{
     NODE, below,
     design::{Design, Form, StepSpec},
-    marks, one_in, pick,
+    marks, one_in,
     worker::value_in,
     world::{Process, World},
 };

@@ -3,13 +3,14 @@
 use core::time::Duration;
 
 use quorate_machine::{Input, Machine, Rng};
+use quorate_sim::harness::pick;
 use quorate_txn::saga::executor::{Command, Ticket, Time};
 
 use super::{
     below,
     design::NAMES,
     marks::{self, Marks},
-    one_in, pick,
+    one_in,
     services::Outage,
     world::World,
 };

@@ -4,6 +4,7 @@ use core::time::Duration;
 use std::{collections::BTreeMap, rc::Rc};
 
 use quorate_machine::{EffectOf, Input, InputOf, Machine, Outbox, OutboxOf, Rng};
+use quorate_sim::harness::pick;
 use quorate_txn::saga::executor::{
     Command, Config, Durable, Effect, Event, Executor, Image, RecoverError, Run, Tag, Time,
 };
@@ -15,7 +16,6 @@ use super::{
     model::Model,
     one_in,
     oracle::{Ending, Oracle},
-    pick,
     services::{Answer, Services},
     wal::Wal,
     worker::Worker,

@@ -24,7 +24,7 @@ mod group;
 mod invariants;
 #[path = "../../tests/text/logs.rs"]
 mod logs;
-#[path = "../../tests/broadcast/model.rs"]
+#[path = "../../tests/broadcast/model/mod.rs"]
 mod model;
 #[path = "../../tests/broadcast/one_node.rs"]
 mod one_node;

@@ -4,7 +4,7 @@
 use std::{collections::BTreeSet, time::Duration};
 
 use quorate_machine::{Durable, Effect, Input, InputOf, Machine, NodeId, OutboxOf, Rng, Tag, Ticket, Time};
-use quorate_sim::depth;
+use quorate_sim::{depth, harness::pick};
 use quorate_vclock::{
     VClock,
     broadcast::{Broadcast, Command, Config, Content, Event, Image, Message, Origin, Record, Refusal},
@@ -12,7 +12,7 @@ use quorate_vclock::{
 
 use super::{
     model::{History, Model},
-    peers::{FOUNDERS, PEERS, Peers, pick},
+    peers::{FOUNDERS, PEERS, Peers},
 };
 
 const NODE: NodeId = NodeId(1);

@@ -4,6 +4,7 @@
 use std::sync::Arc;
 
 use quorate_machine::{Durable, NodeId, Rng, Time};
+use quorate_sim::harness::pick;
 use quorate_vclock::{
     Dot, DotRange, VClock,
     broadcast::{Broadcast, Config, Content, Entry, Image, Message, Origin, Record, Snapshot, Want},
@@ -11,11 +12,6 @@ use quorate_vclock::{
 
 pub(crate) const FOUNDERS: [NodeId; 3] = [NodeId(1), NodeId(2), NodeId(3)];
 pub(crate) const PEERS: [NodeId; 3] = [NodeId(2), NodeId(3), NodeId(4)];
-
-pub(crate) fn pick<T: Clone>(rng: &mut Rng, choices: &[T]) -> T {
-    let at = usize::try_from(rng.below(choices.len() as u64)).expect("it is an index");
-    choices[at].clone()
-}
 
 #[derive(Default)]
 pub(crate) struct Peers {

@@ -6,7 +6,7 @@ use std::{
 };
 
 use quorate_machine::Rng;
-use quorate_sim::depth;
+use quorate_sim::{depth, harness::shuffle};
 use quorate_vclock::{CausalContext, Causality, Dot, DotRange, VClock};
 
 type Context = CausalContext<u8>;
@@ -172,9 +172,7 @@ pub(crate) fn the_gaps_of_a_context_close_when_they_are_filled() {
     for seed in 0..4 {
         let mut rng = Rng::new(seed);
         let mut order: Vec<u64> = (1..=9000).collect();
-        for at in (1..order.len()).rev() {
-            order.swap(at, usize::try_from(rng.below(at as u64 + 1)).unwrap_or(0));
-        }
+        shuffle(&mut rng, &mut order);
 
         let mut context = Context::new();
         for counter in order {

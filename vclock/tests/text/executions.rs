@@ -64,9 +64,7 @@ pub(crate) fn pasts(causes: &[Vec<usize>]) -> Vec<BTreeSet<usize>> {
 /// Shuffles the lines of the events.
 pub(crate) fn shuffle(rng: &mut Rng, execution: &mut Execution) {
     let events = &mut execution.events;
-    for at in (1..events.len()).rev() {
-        events.swap(at, below(rng, at + 1));
-    }
+    quorate_sim::harness::shuffle(rng, events);
     for (at, event) in events.iter_mut().enumerate() {
         event.line = 2 * at + 2;
     }

@@ -7,7 +7,7 @@ use std::{
 };
 
 use quorate_machine::{NodeId, Rng};
-use quorate_sim::depth::scaled;
+use quorate_sim::{depth::scaled, harness::pick};
 use quorate_vclock::{
     CausalContext, Dot, DotRange, HlcStamp, LamportStamp, TextError,
     TextMistake::{self, *},
@@ -15,10 +15,6 @@ use quorate_vclock::{
     broadcast::Origin,
     itc::{Limits, Stamp},
 };
-
-fn pick<T: Clone>(rng: &mut Rng, items: &[T]) -> T {
-    items[usize::try_from(rng.below(items.len() as u64)).unwrap()].clone()
-}
 
 /// A number of any length, from 1.
 fn number(rng: &mut Rng) -> u64 {

@@ -3,8 +3,9 @@
 
 use quorate_gossip::{Body, Builder, Claim, Command, Errand, Input, Message, NodeId, Version};
 use quorate_machine::Rng;
+use quorate_sim::harness::pick;
 
-use super::{ADDRESS_STRIDE, Marks, OWN, Search, address, pick, up};
+use super::{ADDRESS_STRIDE, Marks, OWN, Search, address, up};
 
 const YIELDS: &str = "a node without members yields to a rival at a seed address";
 const OUTLASTS: &str = "a member outlasts a rival at a seed address";

@@ -21,14 +21,14 @@ use quorate_raft::{Image, Index, Raft, Record};
 use quorate_replica::{Change, Command, Config, Event, Replica, Request, Response, Seen, Sessions, replay};
 use quorate_sim::{
     Bounds, Fault, Invariant, Linearizable, Loss, Marks, NodeSet, Plan, PlannedCommand, Step, Subject,
-    Trigger, View, Who, depth::is_full, generate, invariant,
+    Trigger, View, Who, depth::is_full, generate, harness::pick, invariant,
 };
 
 use client::Client;
 pub(crate) use counter::Counter;
 use driver::{Driven, Start};
 pub(crate) use late::Late;
-use options::{Options, pick};
+use options::Options;
 use rescues::Rescues;
 use session_clients::SessionClients;
 
@@ -195,13 +195,13 @@ impl<K: Kind> Subject for Cluster<K> {
         }
 
         let mut config = Config {
-            commands_max: pick(&mut rng, [2, 16_384, 16_384]),
+            commands_max: pick(&mut rng, &[2, 16_384, 16_384]),
             // Beyond `raft.outcome_timeout`, the replica submits rejected commands and queries to Raft again.
-            give_up_after: Duration::from_secs(pick(&mut rng, [1, 3, 3])),
-            retry_after: Duration::from_millis(pick(&mut rng, [1, 10, 200])),
-            snapshot_log_bytes_min: pick(&mut rng, [300, 300, 1_500, u64::MAX])
+            give_up_after: Duration::from_secs(pick(&mut rng, &[1, 3, 3])),
+            retry_after: Duration::from_millis(pick(&mut rng, &[1, 10, 200])),
+            snapshot_log_bytes_min: pick(&mut rng, &[300, 300, 1_500, u64::MAX])
                 .min(raft.log_bytes_max as u64 / 2),
-            snapshot_piece_bytes: pick(&mut rng, [1, 1 << 20, usize::MAX]),
+            snapshot_piece_bytes: pick(&mut rng, &[1, 1 << 20, usize::MAX]),
             ..Config::new(raft)
         };
 
@@ -405,7 +405,7 @@ pub(crate) fn with_long_logs(mut plan: Plan) -> Plan {
     const COMMANDS: u32 = 120;
 
     let mut rng = Rng::new(plan.seed).fork(LONG_LOGS_STREAM);
-    plan.disk.checkpoint_every = pick(&mut rng, [25, 40, 60]);
+    plan.disk.checkpoint_every = pick(&mut rng, &[25, 40, 60]);
 
     plan.commands.clear();
     for nth in 0..COMMANDS {

@@ -4,7 +4,7 @@ use core::time::Duration;
 
 use quorate_machine::{NodeId, Rng, Time};
 use quorate_quorum::Voters;
-use quorate_sim::{Fault, Loss, NodeSet, Plan, Trigger, Who};
+use quorate_sim::{Fault, Loss, NodeSet, Plan, Trigger, Who, harness::pick};
 
 /// Leases are safe while no clock runs a third faster than another: (1 + 0.14) / (1 − 0.14) is just below
 /// that.
@@ -66,25 +66,21 @@ const fn is_clock_jump((_, fault): &(Trigger, Fault)) -> bool {
     matches!(fault, Fault::Jump { .. })
 }
 
-pub(crate) fn pick<T: Copy, const N: usize>(rng: &mut Rng, choices: [T; N]) -> T {
-    choices[usize::try_from(rng.below(N as u64)).unwrap()]
-}
-
 /// Draws Raft's limits. In some clusters the log is often full, and snapshots take several batches.
 pub(crate) fn draw_limits(raft: &mut quorate_raft::Config, plan: &Plan, rng: &mut Rng) {
-    raft.log_bytes_max = pick(rng, [600, 3_000, 256 << 20]);
-    raft.log_keep_entries = pick(rng, [0, 2, 1_000]);
-    raft.batch_entries_max = pick(rng, [2, 4_096, 4_096]);
-    raft.inflight_messages_max = pick(rng, [2, 64, 64]);
-    raft.inflight_bytes_max = pick(rng, [200, 8 << 20, 8 << 20]);
-    raft.outstanding_max = pick(rng, [3, 65_536, 65_536]);
+    raft.log_bytes_max = pick(rng, &[600, 3_000, 256 << 20]);
+    raft.log_keep_entries = pick(rng, &[0, 2, 1_000]);
+    raft.batch_entries_max = pick(rng, &[2, 4_096, 4_096]);
+    raft.inflight_messages_max = pick(rng, &[2, 64, 64]);
+    raft.inflight_bytes_max = pick(rng, &[200, 8 << 20, 8 << 20]);
+    raft.outstanding_max = pick(rng, &[3, 65_536, 65_536]);
     raft.proposal_bytes_max = 200;
     raft.batch_bytes_max = 400;
     raft.snapshot_part_bytes_max = 64;
     raft.outcome_timeout = Duration::from_secs(1);
     if Options::of(plan).replays_slowly {
         raft.batch_entries_max = 1;
-        raft.log_bytes_max = pick(rng, [3_000, 256 << 20]);
+        raft.log_bytes_max = pick(rng, &[3_000, 256 << 20]);
     }
 }
 

@@ -15,7 +15,9 @@ use quorate_replica::{
     Change, Command, Config, Event,
     persistent::{self, Applier, Message, Owner, Persistent},
 };
-use quorate_sim::{Bandwidth, Endurance, Invariant, Marks, NodeSet, Plan, Step, Subject, View};
+use quorate_sim::{
+    Bandwidth, Endurance, Invariant, Marks, NodeSet, Plan, Step, Subject, View, harness::pick,
+};
 
 use self::{
     client::Clients,
@@ -26,7 +28,7 @@ use crate::cluster::{
     self,
     driver::{self, Driven, Start},
     load::{self, FIRST_UNDER_LOAD},
-    options::{self, Options, pick},
+    options::{self, Options},
 };
 
 /// The time between two commands of a steady load.
@@ -71,7 +73,7 @@ impl Cluster {
             raft.snapshot_part_bytes_max = 200; // the members must fit into one chunk
         }
 
-        let snapshot_log_bytes_min = pick(&mut rng, [100, 300, 1_500]).min(raft.log_bytes_max as u64 / 2);
+        let snapshot_log_bytes_min = pick(&mut rng, &[100, 300, 1_500]).min(raft.log_bytes_max as u64 / 2);
         Config { snapshot_log_bytes_min, ..Config::new(raft) }
     }
 
@@ -83,19 +85,19 @@ impl Cluster {
     /// always let a follower catch up.
     fn settings(self, database: Database, plan: &Plan, rng: &mut Rng) -> Persistent<Database> {
         let (rate, backlog) = if self == Self::Enduring {
-            (pick(rng, [8 << 10, 100 << 20]), pick(rng, [64 << 10, 4 << 30]))
+            (pick(rng, &[8 << 10, 100 << 20]), pick(rng, &[64 << 10, 4 << 30]))
         } else {
-            (pick(rng, [0, 4 << 10, 100 << 20]), pick(rng, [0, 200, 4 << 30, 4 << 30]))
+            (pick(rng, &[0, 4 << 10, 100 << 20]), pick(rng, &[0, 200, 4 << 30, 4 << 30]))
         };
 
         Persistent::new(database)
-            .with_trailing_log_bytes(pick(rng, [0, 0, 200, 32 << 20]))
-            .with_archive_bytes_max(pick(rng, [0, 300, 1 << 30]))
-            .with_sync_interval(pick(rng, [0, 100, 1_000, 3_600_000].map(Duration::from_millis)))
+            .with_trailing_log_bytes(pick(rng, &[0, 0, 200, 32 << 20]))
+            .with_archive_bytes_max(pick(rng, &[0, 300, 1 << 30]))
+            .with_sync_interval(pick(rng, &[0, 100, 1_000, 3_600_000].map(Duration::from_millis)))
             .with_stream_bytes_per_second(rate)
-            .with_stream_timeout(pick(rng, [0, 60].map(Duration::from_secs)))
+            .with_stream_timeout(pick(rng, &[0, 60].map(Duration::from_secs)))
             .with_backlog_bytes_max(backlog)
-            .with_sessions_max(if self.sessions_expire(plan) { pick(rng, [0, 2, 5]) } else { MANY_SESSIONS })
+            .with_sessions_max(if self.sessions_expire(plan) { pick(rng, &[0, 2, 5]) } else { MANY_SESSIONS })
     }
 }
 
@@ -121,7 +123,7 @@ impl Subject for Cluster {
                 applier = applier.with_archive(|bytes_max| archive.open(bytes_max));
             }
             let slowest = if cluster == Self::Enduring { 200 } else { 1_000 };
-            let pause_max = Duration::from_millis(pick(&mut rng, [1, slowest]));
+            let pause_max = Duration::from_millis(pick(&mut rng, &[1, slowest]));
             let mut node = Node::recover((applier, pause_max), image, seed, now)?;
             if options.uses_leases {
                 node.inner.use_leases(now);
@@ -135,7 +137,7 @@ impl Subject for Cluster {
         let mut rng = Rng::new(plan.seed).fork(DATABASE_STREAM);
         let (bytes, is_flaky) = match self {
             Self::Enduring => (32 << 10, false),
-            _ => (pick(&mut rng, [0, 400, 2_000]), rng.below(4) == 0),
+            _ => (pick(&mut rng, &[0, 400, 2_000]), rng.below(4) == 0),
         };
 
         let database = Database::new(bytes, is_flaky, rng.fork(id.0));

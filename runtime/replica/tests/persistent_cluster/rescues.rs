@@ -8,9 +8,9 @@ use quorate_replica::persistent::{
     Persistent,
     offline::{Export, Import},
 };
-use quorate_sim::{Invariant, View, invariant};
+use quorate_sim::{Invariant, View, harness::pick, invariant};
 
-use super::{Cluster, database::Database, node::Node, options::pick, owner};
+use super::{Cluster, database::Database, node::Node, owner};
 use crate::cluster::rescues::{NAME, Rescues};
 
 pub(super) fn have_all_writes() -> Box<dyn Invariant<Cluster>> {
@@ -63,7 +63,7 @@ fn restore(
     let mut new_wal = Image::default();
     let mut state = Persistent::new(restored.clone());
     let mut import = Import::new(&mut state);
-    let chunk_bytes = pick(rng, [40, 300, 1 << 20]);
+    let chunk_bytes = pick(rng, &[40, 300, 1 << 20]);
 
     loop {
         let chunk = export.read(chunk_bytes).map_err(|why| why.to_string())?;

@@ -12,13 +12,13 @@ use quorate_shards::{
 };
 use quorate_sim::{
     Fault, Invariant, Loss, NodeId, Plan, PlannedCommand, Rng, StepKind, Time, Trigger, View, Who,
-    depth::is_full, invariant,
+    depth::is_full, harness::pick, invariant,
 };
 
 use super::{
     Cluster,
     lists::{Change, Lists},
-    plans::{ARGUMENTS, Parameters, Request, ms, pick},
+    plans::{ARGUMENTS, Parameters, Request, ms},
     process::Failure,
     two_down,
 };

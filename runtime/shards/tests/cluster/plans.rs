@@ -3,7 +3,9 @@
 use std::time::Duration;
 
 use quorate_shards::{Layout, Settings};
-use quorate_sim::{Bounds, Fault, Loss, NodeId, Plan, PlannedCommand, Rng, Time, Trigger, Who, generate};
+use quorate_sim::{
+    Bounds, Fault, Loss, NodeId, Plan, PlannedCommand, Rng, Time, Trigger, Who, generate, harness::pick,
+};
 
 use super::lists::Change;
 
@@ -170,10 +172,6 @@ fn add_burst(plan: &mut Plan, initial_members: u64, rng: &mut Rng) {
         let fault = pick(rng, &[crash, crash, Fault::Isolate { who, span }, Fault::Pause { who, span }]);
         plan.faults.push((Trigger::At(random_time(rng)), fault));
     }
-}
-
-pub(super) fn pick<T: Copy>(rng: &mut Rng, choices: &[T]) -> T {
-    choices[usize::try_from(rng.below(choices.len() as u64)).unwrap()]
 }
 
 pub(super) const fn ms(millis: u64) -> Duration {

@@ -3,15 +3,13 @@
 use core::hint::black_box;
 
 use quorate_machine::Rng;
+use quorate_sim::harness::shuffle;
 use quorate_vclock::{Causality, DenseClock, VClock};
 
 use crate::{
     contest::{Contest, Entrant, Measurement},
     cpu::timed,
-    vclock::{
-        clocks::{Crdts, Dense, Quorate, VclockCrate, VectorClock},
-        shuffle,
-    },
+    vclock::clocks::{Crdts, Dense, Quorate, VclockCrate, VectorClock},
 };
 
 const SIZES: [u64; 6] = [1, 3, 8, 32, 100, 1_000];
@@ -67,7 +65,7 @@ fn pair(size: u64, relation: Causality, disjoint: bool, seed: u64) -> (Entries, 
 
     if disjoint {
         let mut actors: Vec<u64> = (0..size).map(actor).collect();
-        shuffle(&mut actors, &mut rng);
+        shuffle(&mut rng, &mut actors);
 
         let fifth = (actors.len() / 5).max(1);
         left.retain(|(actor, _)| !actors[..fifth].contains(actor));

@@ -5,12 +5,12 @@ use std::collections::BTreeSet;
 
 use crdts::{CmRDT as _, CvRDT as _};
 use quorate_machine::Rng;
+use quorate_sim::harness::shuffle;
 use quorate_vclock::{CausalContext, Dot, Siblings};
 
 use crate::{
     contest::{Contest, Entrant, Measurement},
     cpu::timed,
-    vclock::shuffle,
 };
 
 /// The number of actors.
@@ -20,7 +20,7 @@ const ACTORS: u64 = 8;
 pub fn dense_dots(count: u64) -> Vec<(u64, u64)> {
     let mut rng = Rng::new(1);
     let mut dots: Vec<_> = (0..count).map(|n| (n % ACTORS, 1 + n / ACTORS)).collect();
-    shuffle(&mut dots, &mut rng);
+    shuffle(&mut rng, &mut dots);
     dots
 }
 

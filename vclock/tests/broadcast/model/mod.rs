@@ -2,12 +2,8 @@
 //! of the process, and derives from them what the process must deliver, report and reject.
 #![allow(clippy::wildcard_enum_match_arm, reason = "a rule looks only at the effects that it is about")]
 
-// The tests of the mutants include this file by its path, which changes where its modules are looked for.
-#[path = "model/commands.rs"]
 mod commands;
-#[path = "model/history.rs"]
 mod history;
-#[path = "model/store.rs"]
 mod store;
 
 use std::{collections::BTreeMap, sync::Arc};

@@ -5,9 +5,8 @@ use std::{fs, io::Write, path::Path, process::ExitCode};
 
 use quorate_sim::harness::{Process, child, run_if_child, run_tests, test};
 
-#[path = "../examples/durable_saga.rs"]
+#[path = "../../examples/durable_saga.rs"]
 mod example;
-#[path = "process/upgrades.rs"]
 mod upgrades;
 
 fn main() -> ExitCode {
