@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
-use quorate_machine::{Durable, Time};
+use quorate_machine::{Durable, Machine, Outbox, Time};
 use quorate_paxos::{
     log::{
-        Config, ConfigError, Entry, Epoch, Event, Image, Index, Log, LogId, Payload, RecordError,
-        RecoverError, Snapshot, Vote,
+        Body, Config, ConfigError, Entry, Epoch, Event, Image, Index, Log, LogId, Message, Payload,
+        RecordError, RecoverError, Snapshot, Vote,
     },
     synod::Ballot,
 };
@@ -75,6 +75,21 @@ pub fn a_snapshot_that_does_not_fit_the_log_is_rejected() {
         let error = Log::recover(config, image, 1, Time::ZERO).err();
         assert_eq!(error, Some(RecoverError::Record(RecordError::Unfit { last: Index(last) })), "{base:?}");
     }
+}
+
+/// The application has the state. With its promise, the node records the initial voters in an empty snapshot.
+#[test]
+pub fn a_compacted_log_without_a_snapshot_begins_no_transfer() {
+    let config = Config { applied: Index(5), ..Config::new(id(1), voters(&[1, 2, 3])) };
+    let image = Image { base: at(5), ..Image::default() };
+    let mut log = Log::recover(config, image, 1, Time::ZERO).expect("the log continues the state");
+    let message = |body| Message { epoch: Index::ZERO, ballot: BALLOT, committed: Index::ZERO, body };
+    let mut out = Outbox::new();
+    log.receive(Time::ZERO, id(2), message(Body::Prepare), &mut out);
+
+    let effects = out.len();
+    log.receive(Time::ZERO, id(3), message(Body::Fetch { after: Index::ZERO, held: None }), &mut out);
+    assert_eq!(out.len(), effects);
 }
 
 /// Node 3 knows only node 2, and the last entry is of a ballot of node 2 in an earlier cluster.
