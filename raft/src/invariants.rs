@@ -39,6 +39,14 @@ impl Raft {
     pub(crate) fn is_idle(&self) -> bool {
         self.flush_at == Time::MAX
             && self.clock.latest() + self.config.election_timeout.saturating_mul(8) < Time::MAX
+            && !self.has_command_at_end_of_time()
+    }
+
+    /// The methods that submit commands bypass the clock.
+    fn has_command_at_end_of_time(&self) -> bool {
+        self.proposals.queued.back().is_some_and(|last| last.since == Time::MAX)
+            || self.proposals.appended.last().is_some_and(|last| last.since == Time::MAX)
+            || self.reads.pending_since() == Some(Time::MAX)
     }
 
     fn check_indices(&self) {

@@ -47,7 +47,7 @@ pub(crate) struct Appended {
     /// The entry of the command's last payload.
     pub(crate) at: LogId,
     shape: Shape,
-    since: Time,
+    pub(crate) since: Time,
 }
 
 /// What is needed to rebuild a command from its payloads.
