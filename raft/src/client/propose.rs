@@ -32,6 +32,8 @@ pub(crate) struct Proposals {
     /// The payloads of appended commands whose entries were removed from the log, by [`Appended::at`]. Kept
     /// until the command has its outcome.
     pub(crate) removed: BTreeMap<LogId, Vec<Bytes>>,
+    /// No appended proposal that is behind a younger one is older than this. A batch gets there if it is delayed.
+    overtaken_since: Option<Time>,
 }
 
 /// The payloads of a [`Command::Propose`] or a [`Command::ProposeAll`].
@@ -188,7 +190,40 @@ impl Proposals {
     /// Inserts a proposal in order. Usually it is the last, unless the leader's responses were reordered.
     pub(crate) fn insert_appended(&mut self, appended: Appended) {
         let after = self.appended.iter().rev().take_while(|other| other.at > appended.at).count();
-        self.appended.insert(self.appended.len() - after, appended);
+        let place = self.appended.len() - after;
+        if place > 0 {
+            self.note_order(self.appended[place - 1].since, appended.since);
+        }
+        if after > 0 {
+            self.note_order(appended.since, self.appended[place].since);
+        }
+
+        self.appended.insert(place, appended);
+    }
+
+    /// Two adjacent proposals were submitted at these times.
+    fn note_order(&mut self, first: Time, second: Time) {
+        if second < first {
+            self.overtaken_since = Some(second.min(self.overtaken_since.unwrap_or(Time::MAX)));
+        }
+    }
+
+    /// When to look for expired proposals behind younger ones. The delay limits that to one scan per heartbeat.
+    pub(crate) fn scan_at(&self, config: &Config) -> Time {
+        self.overtaken_since.map_or(Time::MAX, |since| since + config.outcome_timeout + config.heartbeat)
+    }
+
+    fn expire_overtaken(&mut self, is_due: impl Fn(&Appended) -> bool, out: &mut impl Effects) {
+        for appended in self.appended.iter().filter(|appended| is_due(appended)) {
+            self.removed.remove(&appended.at);
+            out.emit(Event::Unknown { tag: appended.tag });
+        }
+        self.appended.retain(|appended| !is_due(appended));
+
+        self.overtaken_since = None;
+        for place in 1..self.appended.len() {
+            self.note_order(self.appended[place - 1].since, self.appended[place].since);
+        }
     }
 
     pub(crate) fn digest(&self, mut hasher: &mut dyn Hasher) {
@@ -384,6 +419,9 @@ impl Raft {
         while let Some(appended) = self.proposals.appended.pop_if(is_due) {
             self.proposals.removed.remove(&appended.at);
             out.emit(Event::Unknown { tag: appended.tag });
+        }
+        if self.proposals.scan_at(&self.config) <= now {
+            self.proposals.expire_overtaken(is_due, out);
         }
     }
 }
