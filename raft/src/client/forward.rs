@@ -9,7 +9,10 @@ use alloc::{
     sync::Arc,
     vec::Vec,
 };
-use core::hash::{Hash, Hasher};
+use core::{
+    hash::{Hash, Hasher},
+    time::Duration,
+};
 
 use bytes::Bytes;
 use quorate_machine::{
@@ -26,10 +29,7 @@ use crate::{
     membership::members::{self, Members},
     message::{Batches, Body, Message, Notice, forwarded_bound},
     replication::link::{Departure, ForwardWindow},
-    shared::{
-        backlog::{Proposed, Queued},
-        timeout::{oldest, pop_front_if},
-    },
+    shared::backlog::{Proposed, Queued},
     state::Raft,
 };
 
@@ -82,8 +82,9 @@ impl Forwards {
         self.commands
     }
 
+    /// A batch that a leader has returned can be sent again after a younger one.
     pub(crate) fn oldest(&self) -> Time {
-        oldest(&self.sent, |batch| batch.since)
+        self.sent.iter().map(|batch| batch.since).min().unwrap_or(Time::MAX)
     }
 
     /// Whether one more batch may be sent. Beyond `WINDOW`, the leader could forget its response to the
@@ -104,6 +105,11 @@ impl Forwards {
         self.commands -= batch.items.len();
         self.window.release(batch.departure);
         Some(batch)
+    }
+
+    fn take_expired(&mut self, now: Time, timeout: Duration) -> Option<Batch> {
+        let expired = self.sent.iter().find(|batch| batch.since + timeout <= now)?;
+        self.take(expired.sequence)
     }
 
     /// There are fewer than `WINDOW` batches to recount.
@@ -423,8 +429,19 @@ impl Raft {
         for sequence in newest_first {
             let Some(batch) = self.proposals.forwards.take(sequence) else { continue };
             let since = batch.since;
-            for (tag, command) in batch.into_proposals().into_iter().rev() {
-                self.proposals.queued.put_back(Queued { tag, command, since });
+            let queued = &mut self.proposals.queued;
+
+            // Only the first command expires, so those that an earlier notice has returned stay ahead if they are older.
+            let mut front = Vec::new();
+            while queued.oldest() < since {
+                front.extend(queued.pop());
+            }
+            for (tag, command) in batch.into_proposals() {
+                front.push(Queued { tag, command, since });
+            }
+
+            for command in front.into_iter().rev() {
+                queued.put_back(command);
             }
         }
         self.flush_soon(now);
@@ -445,9 +462,7 @@ impl Raft {
     pub(crate) fn expire_forwards(&mut self, now: Time, out: &mut impl Effects) {
         let timeout = self.config.outcome_timeout;
         let forwards = &mut self.proposals.forwards;
-        while let Some(batch) = pop_front_if(&mut forwards.sent, |batch| batch.since + timeout <= now) {
-            forwards.commands -= batch.items.len();
-            forwards.window.release(batch.departure);
+        while let Some(batch) = forwards.take_expired(now, timeout) {
             report_unknown(&batch, out);
         }
 

@@ -342,6 +342,10 @@ impl Raft {
                 continue;
             }
 
+            if let Some(last) = self.proposals.appended.last() {
+                self.proposals.note_order(last.since, since);
+            }
+
             // The log may have filled up with an earlier leader's entries since the proposal was accepted.
             match self.capacity.admit(&self.log, 0, proposal.bytes_bound()) {
                 Ok(()) => self.append_own(since, tag, proposal),

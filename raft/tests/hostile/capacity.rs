@@ -60,6 +60,20 @@ pub(super) fn check_count(node: &Node) {
     assert_eq!(status.outstanding, open(node).count(), "a node miscounts its commands: {status:?}");
 }
 
+/// After a wake, no read has outlasted its timeout. A proposal that was overtaken may take one more heartbeat.
+pub(super) fn check_timeouts(node: &Node, now: Time) {
+    for pending in node.pending.values() {
+        let timeout = match pending.command {
+            Command::Read => node.config.outcome_timeout,
+            Command::Propose(_) | Command::ProposeAll(_) => {
+                node.config.outcome_timeout + node.config.heartbeat
+            }
+            _ => continue,
+        };
+        assert!(now < pending.since + timeout, "{:?} outlasts its timeout", pending.command);
+    }
+}
+
 /// Whether all commands have their outcome, and a leader has nothing in flight.
 pub(super) fn is_at_rest(node: &Node) -> bool {
     let last = node.raft.status().last.index;
