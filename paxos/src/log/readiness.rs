@@ -145,7 +145,7 @@ impl Log {
     /// No leader sends the log to a joining node, so an empty `Fetched` notifies it that there is more to
     /// fetch. Like every `Fetched`, this needs the epoch on disk.
     fn invite(&self, node: NodeId, out: &mut OutboxOf<Self>) {
-        if !self.voters().contains(node) && self.durable_epoch == self.epoch() {
+        if node != self.config.id && !self.voters().contains(node) && self.durable_epoch == self.epoch() {
             self.send(node, Body::Fetched { prev: LogId::ZERO, entries: Entries::new() }, out);
         }
     }

@@ -9,7 +9,7 @@ use quorate_paxos::{
 };
 
 use super::{
-    lab::{ELECTION, Lab, id, voters},
+    lab::{ELECTION, Lab, id, others, voters},
     outcome,
 };
 
@@ -149,4 +149,24 @@ pub fn an_interrupted_snapshot_does_not_corrupt_the_wal() {
     lab.start(id(1));
     lab.elect();
     assert!(decides_alone(&mut lab, id(1)));
+}
+
+#[test]
+pub fn a_node_that_adds_itself_sends_itself_no_invitation() {
+    let mut lab = Lab::new(3);
+    let leader = lab.elect();
+    let follower = others(leader)[0];
+    lab.allow(move |_, to, _| to != follower.0);
+    let heartbeat = lab.intercept(leader.0, follower.0, |body| matches!(body, Body::Accept { .. }));
+    lab.join(id(4), &[1, 2, 3]);
+    lab.pass(ELECTION / 10);
+
+    lab.allow(|from, to, body| {
+        assert_ne!(from, to, "a node sends itself {body:?}");
+        true
+    });
+    lab.change_when_ready(id(4), &[1, 2, 3, 4]);
+    lab.net.send(leader, id(4), heartbeat);
+    lab.pass(ELECTION / 10);
+    assert_eq!(lab.status(id(4)).leader, Some(leader), "the stray heartbeat has arrived");
 }
