@@ -161,12 +161,52 @@ pub fn a_node_that_adds_itself_sends_itself_no_invitation() {
     lab.join(id(4), &[1, 2, 3]);
     lab.pass(ELECTION / 10);
 
-    lab.allow(|from, to, body| {
-        assert_ne!(from, to, "a node sends itself {body:?}");
-        true
-    });
+    forbid_messages_to_self(&mut lab);
     lab.change_when_ready(id(4), &[1, 2, 3, 4]);
     lab.net.send(leader, id(4), heartbeat);
     lab.pass(ELECTION / 10);
     assert_eq!(lab.status(id(4)).leader, Some(leader), "the stray heartbeat has arrived");
+}
+
+#[test]
+pub fn a_leader_that_installs_a_snapshot_does_not_nudge_itself() {
+    let mut lab = Lab::with(&[1, 2, 3], &[1, 2, 3], |config| config.log_keep_entries = 0);
+    lab.crash(id(3));
+    let old_leader = lab.elect();
+    let source = id(3 - old_leader.0);
+    lab.propose(old_leader, "a");
+    lab.pass(ELECTION);
+    lab.compact(source, vec!["a".into()]);
+    lab.pass(ELECTION);
+    lab.crash(old_leader);
+
+    // Node 3 becomes a candidate, stores its promise, and waits for the snapshot.
+    lab.allow(|from, _, body| from == 3 || !matches!(body, Body::Ask | Body::Part { .. }));
+    lab.start(id(3));
+    for _ in 0..3_000 {
+        if lab.status(id(3)).role == Role::Candidate {
+            break;
+        }
+        lab.pass(ELECTION / 100);
+    }
+    lab.pass(ELECTION / 30);
+
+    lab.net.delay_disk(id(3), ELECTION * 3);
+    forbid_messages_to_self(&mut lab);
+    assert_eq!(lab.elect(), id(3));
+
+    let status = lab.status(id(3));
+    assert!(status.durable < status.snapshot.index, "the installation has ended too early: {status:?}");
+
+    let ballot = status.ballot;
+    let body = Body::Fetch { after: Index(1), held: None };
+    lab.net.send(source, id(3), Message { epoch: Index(2), ballot, committed: Index(2), body });
+    lab.pass(ELECTION / 10);
+}
+
+fn forbid_messages_to_self(lab: &mut Lab) {
+    lab.allow(|from, to, body| {
+        assert_ne!(from, to, "a node sends itself {body:?}");
+        true
+    });
 }
