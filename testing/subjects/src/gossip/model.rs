@@ -271,7 +271,7 @@ impl Model {
         for id in self.members.changed() {
             self.keys.compare(gossip, id)?;
         }
-        Ok(())
+        self.keys.compare_lookups(step, gossip)
     }
 }
 

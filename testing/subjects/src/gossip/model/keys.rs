@@ -4,8 +4,8 @@ use core::time::Duration;
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use quorate_gossip::{Body, Config, Event, Gossip};
-use quorate_machine::{NodeId, Time};
+use quorate_gossip::{Body, Command, Config, Event, Gossip, Message};
+use quorate_machine::{Input, NodeId, Time};
 
 use super::{Check, Members, Step};
 
@@ -125,6 +125,26 @@ impl Keys {
         } else {
             ensure!(gossip.published(id).next().is_none(), "no event has reported the keys of {id}");
         }
+        Ok(())
+    }
+
+    /// Looks up each key that the step's command or page names. Those include the deleted and the hidden ones.
+    pub(super) fn compare_lookups(&self, step: &Step<'_>, gossip: &Gossip) -> Check {
+        if let Input::Submit { command: Command::Set { key, .. }, .. } = step.input {
+            self.compare_lookup(gossip, self.id, key)?;
+        }
+        if let Some(Message { body: Body::Keys { node, entries, .. }, .. }) = step.received() {
+            for entry in entries {
+                self.compare_lookup(gossip, *node, &entry.key)?;
+            }
+        }
+        Ok(())
+    }
+
+    fn compare_lookup(&self, gossip: &Gossip, id: NodeId, key: &Bytes) -> Check {
+        let values = if id == self.id { Some(&self.own) } else { self.others.get(&id) };
+        let expected = values.and_then(|values| values.get(key));
+        ensure!(gossip.published_value(id, key) == expected, "`published_value` differs for {key:?} of {id}");
         Ok(())
     }
 }

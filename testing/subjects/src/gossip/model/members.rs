@@ -448,6 +448,10 @@ impl Members {
             summary.gone,
             self.departed
         );
+        for id in self.changed().chain([self.config.id]) {
+            let expected = self.live.get(&id).map(|live| member(&live.claim));
+            ensure!(gossip.member(id) == expected, "`member` differs from the events for {id}");
+        }
         if self.changes.is_empty() && summary.live + summary.gone > SMALL_TABLE {
             return Ok(());
         }
