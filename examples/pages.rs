@@ -15,3 +15,7 @@ struct Exploring;
 #[cfg(doctest)]
 #[doc = include_str!("../testing/sim/src/runner/hunt.md")]
 struct Hunt;
+
+#[cfg(doctest)]
+#[doc = include_str!("../machine/docs/combining.md")]
+struct Combining;

@@ -5,5 +5,6 @@ mod lab;
 mod note;
 mod outbox;
 mod pacer;
+mod pair;
 mod stepper;
 mod values;

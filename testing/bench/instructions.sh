@@ -8,7 +8,7 @@ cd "$(dirname "$0")/../.."
 operation=${1:-}
 engines='quorate-node quorate-node-list quorate-paxos quorate-paxos-list raft-rs raft-rs-tuned raft-io'
 case $operation in
-    writes) engines="$engines omnipaxos noraft" ;;
+    writes) engines="$engines quorate-pair omnipaxos noraft" ;;
     reads) engines="$engines raft-io-list" ;;
     *) echo 'usage: instructions.sh writes|reads [ENGINE]...' >&2; exit 2 ;;
 esac

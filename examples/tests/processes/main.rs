@@ -12,10 +12,13 @@
 )]
 #![allow(clippy::duplicate_mod, reason = "two examples share `convert_redb.rs`")]
 
+mod carts;
 #[path = "../../../runtime/service/tests/certificates.rs"]
 mod certificates;
 mod conversion;
 mod database;
+#[path = "../../dynamo/main.rs"]
+mod dynamo;
 mod fetches;
 mod groups;
 mod key_values;
@@ -61,6 +64,8 @@ fn main() -> ExitCode {
     run_if_child("checkpoint", fetches::checkpoint::check);
     run_if_child("slow drain", fetches::checkpoint::check_slow_drain);
     run_if_child("drain", fetches::checkpoint::check_drain);
+    run_if_child("dynamo", |_| dynamo::main());
+    run_if_child("dynamo story", |arguments| dynamo::story::tell(arguments[0].parse().unwrap()));
     run_if_child("raft_sqlite", |arguments| {
         raft_sqlite::Options::parse(arguments).and_then(raft_sqlite::run)
     });
@@ -75,6 +80,22 @@ fn main() -> ExitCode {
     run_if_child("service", trips::run_service);
     run_if_child("warehouse", warehouse::run_node);
     run_tests!([
+        test("carts::the_pages_show_the_story", carts::the_pages_show_the_story),
+        test("carts::the_story_needs_no_lucky_seed", carts::the_story_needs_no_lucky_seed),
+        test("carts::keys_survive_a_kill_of_each_process", carts::keys_survive_a_kill_of_each_process),
+        test(
+            "carts::a_put_replaces_only_what_its_console_has_printed",
+            carts::a_put_replaces_only_what_its_console_has_printed
+        ),
+        test(
+            "carts::bad_lines_get_a_message_and_bad_datagrams_are_dropped",
+            carts::bad_lines_get_a_message_and_bad_datagrams_are_dropped
+        ),
+        test("carts::bad_arguments_get_a_message", carts::bad_arguments_get_a_message),
+        test(
+            "carts::a_second_process_with_the_same_id_exits",
+            carts::a_second_process_with_the_same_id_exits
+        ),
         test("conversion::a_corrupt_file_stays_unchanged", conversion::a_corrupt_file_stays_unchanged),
         test("conversion::a_file_in_use_is_rejected", conversion::a_file_in_use_is_rejected),
         test(

@@ -10,6 +10,7 @@ use crate::{
     node::node_index,
     recording::{self, Fate, NO_MESSAGE},
     report::Verdict,
+    resolve::resolve_receivers,
     subject::{Answers, App as _, CommandOf, EventOf, OpOf, Subject, Wanted},
     world::{ScheduledEvent, World},
 };
@@ -46,6 +47,7 @@ impl<S: Subject> World<'_, S> {
         self.in_machine = true;
         self.subject.step_machine(self.plan, machine, local, input, &mut node.out);
         self.in_machine = false;
+        resolve_receivers(self.subject, node.id, &mut node.out);
         self.settle(index, local, kind)
     }
 

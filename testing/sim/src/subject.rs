@@ -77,6 +77,17 @@ pub trait Subject: Sync + Sized {
     /// has responded to all of its commands.
     fn tag_of(&self, event: &EventOf<Self>) -> Option<Tag>;
 
+    /// For state machines that reach peers by address, such as gossip. If this returns an id and a node, that
+    /// step's later messages to the id go to the node, in simulations and explorations. By default, every
+    /// message goes to the node with its receiver's id.
+    ///
+    /// It takes the same function as [`Lab::resolve`](quorate_machine::Lab::resolve), but the application still
+    /// gets the event. Invariants and traces show the resolved receivers. A message that resolves to its own
+    /// sender is dropped. [Combining state machines](quorate_machine::combining#in-the-simulator) has an example.
+    fn resolve(&self, _event: &EventOf<Self>) -> Option<(NodeId, NodeId)> {
+        None
+    }
+
     /// Creates the invariants. Called once per run.
     fn invariants(&self) -> Vec<Box<dyn Invariant<Self>>> {
         Vec::new()

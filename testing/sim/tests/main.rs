@@ -13,6 +13,7 @@ mod models;
 mod picture;
 mod plan;
 mod register;
+mod resolve;
 mod seeded_bugs;
 mod shift;
 mod values;

@@ -8,6 +8,7 @@ use crate::{
     noraft::Noraft,
     omnipaxos::Omnipaxos,
     quorate_node::QuorateNode,
+    quorate_pair::QuoratePair,
     quorate_paxos::QuoratePaxos,
     raft_io::RaftIo,
     tikv::{Tikv, Tuning},
@@ -20,6 +21,8 @@ pub enum Engine {
     QuorateNode,
     /// The `RaftNode` of quorate-raft with one command per batch.
     QuorateNodeList,
+    /// The `RaftNode` of quorate-raft in a `Pair` with gossip, with one command per proposal or read.
+    QuoratePair,
     /// The log of quorate-paxos with one command per proposal or read.
     QuoratePaxos,
     /// The log of quorate-paxos with one command per batch.
@@ -40,9 +43,10 @@ pub enum Engine {
 
 impl Engine {
     /// All engines.
-    pub const ALL: [Self; 10] = [
+    pub const ALL: [Self; 11] = [
         Self::QuorateNode,
         Self::QuorateNodeList,
+        Self::QuoratePair,
         Self::QuoratePaxos,
         Self::QuoratePaxosList,
         Self::RaftRs,
@@ -58,6 +62,7 @@ impl Engine {
         match self {
             Self::QuorateNode => Box::new(QuorateNode::new(payload_bytes, Submitting::Singly)),
             Self::QuorateNodeList => Box::new(QuorateNode::new(payload_bytes, Submitting::AsList)),
+            Self::QuoratePair => Box::new(QuoratePair::new(payload_bytes, Submitting::Singly)),
             Self::QuoratePaxos => Box::new(QuoratePaxos::new(payload_bytes, Submitting::Singly)),
             Self::QuoratePaxosList => Box::new(QuoratePaxos::new(payload_bytes, Submitting::AsList)),
             Self::RaftRs => Box::new(Tikv::new(payload_bytes, Tuning::Default)),
@@ -88,6 +93,7 @@ impl Engine {
         match self {
             Self::QuorateNode => "quorate-node",
             Self::QuorateNodeList => "quorate-node-list",
+            Self::QuoratePair => "quorate-pair",
             Self::QuoratePaxos => "quorate-paxos",
             Self::QuoratePaxosList => "quorate-paxos-list",
             Self::RaftRs => "raft-rs",

@@ -8,6 +8,8 @@ mod engine;
 mod noraft;
 mod omnipaxos;
 mod quorate_node;
+#[allow(clippy::duplicate_mod, reason = "the same driver, around a pair")]
+mod quorate_pair;
 #[allow(clippy::duplicate_mod, reason = "the same driver, around another log")]
 mod quorate_paxos;
 mod raft_io;

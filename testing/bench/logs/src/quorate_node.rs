@@ -5,21 +5,30 @@ mod driver;
 
 pub(crate) use self::driver::Quorate as QuorateNode;
 
-mod api {
+pub(crate) mod api {
     use quorate_raft::node::{Builder, Bytes, Image, NodeId, Time};
     pub(super) use quorate_raft::node::{Command, Event, Index, RaftNode as Log, Role};
 
     use super::driver::IDS;
     use crate::KEEP;
 
-    pub(super) fn start(id: NodeId, seed: u64) -> Log {
+    pub(crate) fn start(id: NodeId, seed: u64) -> Log {
         let members = IDS.into_iter().zip(["a:7000", "b:7000", "c:7000"]);
         let builder = Builder::new(id, members).expect("three voters");
         let builder = builder.configure(|config| config.log_keep_entries = KEEP);
         builder.start(Image::default(), seed, Time::ZERO).expect("a new node")
     }
 
-    pub(super) const fn compact(upto: Index, state: Bytes) -> Command {
+    pub(super) const fn wrap(command: Command) -> Command {
+        command
+    }
+
+    #[expect(clippy::unnecessary_wraps, reason = "in a pair, an event can belong to the other half")]
+    pub(super) const fn unwrap(event: &Event) -> Option<&Event> {
+        Some(event)
+    }
+
+    pub(crate) const fn compact(upto: Index, state: Bytes) -> Command {
         Command::Compact { upto, state }
     }
 }

@@ -15,6 +15,7 @@ use crate::{
     contract,
     invariant::{Step, StepKind},
     node::node_index,
+    resolve::resolve_receivers,
     subject::{Answers, App as _, CommandOf, OpOf},
 };
 
@@ -37,9 +38,12 @@ impl<S: Explored> Explorer<'_, S> {
 
         // The node's own outbox numbers the tickets, and the effects are collected in a reused buffer.
         self.effects.clear();
-        let Node { machine, out, now, .. } = Rc::make_mut(&mut node);
-        let effects = &mut self.effects;
-        out.embed(&mut self.scratch, |out| machine.step(*now, input, out), |effect, _| effects.push(effect));
+        let Node { id, machine, out, now, .. } = Rc::make_mut(&mut node);
+        let step = |out: &mut _| {
+            machine.step(*now, input, out);
+            resolve_receivers(self.subject, *id, out);
+        };
+        out.embed(&mut self.scratch, step, |effect, _| self.effects.push(effect));
         self.trace_effects();
         self.emit(Rc::make_mut(&mut node))?;
         self.settle(state, node, kind, delta)

@@ -1,0 +1,88 @@
+//! The keys that one node holds.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use quorate_machine::{NodeId, Rng};
+
+use super::message::{Actor, Values, Write};
+
+#[derive(Clone, Debug, Hash)]
+pub(crate) struct Replica {
+    id: NodeId,
+    epochs: Rng,
+    entries: BTreeMap<String, Entry>,
+    /// The key with which the next repair begins.
+    cursor: String,
+}
+
+#[derive(Clone, Debug, Hash)]
+struct Entry {
+    values: Values,
+    /// The name under which this replica numbers its writes of the key. After a crash or a handoff it has forgotten
+    /// those numbers. If it used them again, the others would take new writes for old ones. So each entry has a new name.
+    actor: Actor,
+    /// The nodes that have confirmed these values since the key's latest repair began.
+    confirmed: BTreeSet<NodeId>,
+}
+
+impl Replica {
+    pub(super) const fn new(id: NodeId, epochs: Rng) -> Self {
+        Self { id, epochs, entries: BTreeMap::new(), cursor: String::new() }
+    }
+
+    pub(crate) fn keys(&self) -> impl Iterator<Item = &String> {
+        self.entries.keys()
+    }
+
+    pub(crate) fn get(&self, key: &str) -> Values {
+        self.entries.get(key).map(|entry| entry.values.clone()).unwrap_or_default()
+    }
+
+    /// Returns whether the write is stored. It fails only if its context names writes that this replica has never made.
+    pub(super) fn write(&mut self, key: &str, write: Write) -> bool {
+        let entry = self.entry_to_change(key);
+        entry.values.update(&write.context, entry.actor, write.value).is_ok()
+    }
+
+    pub(super) fn merge(&mut self, key: &str, values: &Values) {
+        if !self.get(key).descends(values) {
+            self.entry_to_change(key).values.sync(values);
+        }
+    }
+
+    /// Returns the next keys to repair. After the last key, it begins again with the first.
+    pub(super) fn begin_repairs(&mut self, count: usize) -> Vec<String> {
+        let mut entries = self.entries.range_mut(self.cursor.clone()..);
+        let mut keys = Vec::new();
+        for (key, entry) in entries.by_ref().take(count) {
+            entry.confirmed.clear();
+            keys.push(key.clone());
+        }
+
+        self.cursor = entries.next().map(|(key, _)| key.clone()).unwrap_or_default();
+        keys
+    }
+
+    /// Notes that a node has these values, and drops the key once all its owners have what this replica has (a handoff).
+    /// An owner never drops it, because no node confirms to itself.
+    pub(super) fn confirm(&mut self, key: &str, node: NodeId, values: &Values, owners: &[NodeId]) {
+        let Some(entry) = self.entries.get_mut(key) else { return };
+        if values.descends(&entry.values) {
+            entry.confirmed.insert(node);
+        }
+
+        if owners.iter().all(|owner| entry.confirmed.contains(owner)) {
+            self.entries.remove(key);
+        }
+    }
+
+    fn entry_to_change(&mut self, key: &str) -> &mut Entry {
+        let entry = self.entries.entry(key.to_owned()).or_insert_with(|| Entry {
+            values: Values::new(),
+            actor: (self.id, self.epochs.draw()),
+            confirmed: BTreeSet::new(),
+        });
+        entry.confirmed.clear();
+        entry
+    }
+}

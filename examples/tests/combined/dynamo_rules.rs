@@ -1,0 +1,97 @@
+//! The rules of the example `dynamo` that random faults rarely need: new epochs, safe handoffs and the pace of repair.
+
+use std::{collections::BTreeSet, time::Duration};
+
+use quorate_machine::{Durable as _, Effect, NodeId, Stepper, Time};
+
+use crate::dynamo::{
+    message::{Command, Message, Values, Write},
+    store::Store,
+};
+
+const OWN: NodeId = NodeId(1);
+const PEERS: [NodeId; 3] = [NodeId(2), NodeId(3), NodeId(4)];
+const NOW: Time = Time::ZERO;
+
+/// A node, and a key that belongs on its three peers.
+fn start(seed: u64) -> (Stepper<Store>, String) {
+    let mut node = Stepper::new(Store::recover(OWN, (), seed, NOW).unwrap());
+    for peer in PEERS {
+        node.submit(NOW, Command::AddPeer(peer));
+    }
+
+    let mut keys = (0..).map(|number| format!("key {number}"));
+    let key = keys.find(|key| !node.machine().peers.owners(key).contains(&OWN)).unwrap();
+    (node, key)
+}
+
+/// Writes without a context, and returns the node's values.
+fn write(node: &mut Stepper<Store>, key: &str, value: &str) -> Values {
+    let write = Write { value: value.to_owned(), context: Values::new().context() };
+    node.receive(NOW, PEERS[0], Message::Write { request: 0, key: key.to_owned(), write });
+    node.machine().replica.get(key)
+}
+
+/// Returns whether the node still has the key.
+fn confirm(node: &mut Stepper<Store>, peers: &[NodeId], key: &str, values: &Values) -> bool {
+    for peer in peers {
+        node.receive(NOW, *peer, Message::Repaired { key: key.to_owned(), values: values.clone() });
+    }
+    !node.machine().replica.get(key).is_empty()
+}
+
+#[test]
+fn a_write_after_a_handoff_or_a_restart_is_not_mistaken_for_an_earlier_one() {
+    let (mut node, key) = start(1);
+    let mut merged = write(&mut node, &key, "first");
+    assert!(!confirm(&mut node, &PEERS, &key, &merged));
+    merged.sync(&write(&mut node, &key, "after the handoff"));
+
+    let (mut node, key) = start(2);
+    merged.sync(&write(&mut node, &key, "after the restart"));
+    assert_eq!(merged.len(), 3, "{merged:?}");
+}
+
+#[test]
+fn a_key_is_handed_off_only_when_all_owners_have_its_latest_write() {
+    let (mut node, key) = start(1);
+    let old = write(&mut node, &key, "old");
+    assert!(confirm(&mut node, &PEERS[..2], &key, &old));
+
+    let new = write(&mut node, &key, "new");
+    assert!(confirm(&mut node, &PEERS[2..], &key, &new), "two confirmations were for the old values");
+    assert!(confirm(&mut node, &PEERS[..2], &key, &old), "so are these");
+    assert!(!confirm(&mut node, &PEERS[..2], &key, &new));
+}
+
+/// An owner may have restarted since.
+#[test]
+fn a_confirmation_does_not_outlast_the_next_repair() {
+    let (mut node, key) = start(1);
+    let values = write(&mut node, &key, "value");
+    assert!(confirm(&mut node, &PEERS[..2], &key, &values));
+
+    while node.poll(NOW).is_some() {}
+    assert!(confirm(&mut node, &PEERS[2..], &key, &values));
+}
+
+#[test]
+fn repair_sends_160_keys_per_second_and_reaches_all() {
+    let (mut node, _) = start(1);
+    for number in 0..320 {
+        write(&mut node, &number.to_string(), "value");
+    }
+
+    let mut repaired = BTreeSet::new();
+    let mut now = NOW;
+    for second in 1..=2 {
+        while now < NOW + Duration::from_secs(second) {
+            match node.poll(now) {
+                Some(Effect::Send { message: Message::Repair { key, .. }, .. }) => _ = repaired.insert(key),
+                Some(_) => {}
+                None => now += node.timeout(now),
+            }
+        }
+        assert_eq!(repaired.len() as u64, 160 * second);
+    }
+}
