@@ -194,11 +194,17 @@ fn main() -> ExitCode {
         test("key_values::a_burst_succeeds", key_values::a_burst_succeeds),
         test("key_values::every_write_is_applied_once", || run(key_values::every_write_is_applied_once)),
         test("stored::multi_raft_continues", stored::multi_raft_continues),
+        test("stored::multi_raft_continues_from_redb_5", stored::multi_raft_continues_from_redb_5),
         test(
             "stored::multi_raft_takes_no_checkpoint_at_a_start",
             stored::multi_raft_takes_no_checkpoint_at_a_start
         ),
+        test(
+            "stored::multi_raft_takes_no_checkpoint_at_a_start_from_redb_5",
+            stored::multi_raft_takes_no_checkpoint_at_a_start_from_redb_5
+        ),
         test("stored::redb_kv_continues", stored::redb_kv_continues),
+        test("stored::redb_kv_continues_from_redb_5", stored::redb_kv_continues_from_redb_5),
         test("stored::raft_sqlite_continues", stored::raft_sqlite_continues),
         test("stored::sqlite_continues", stored::sqlite_continues),
         // These need PostgreSQL.
