@@ -247,6 +247,26 @@ pub(crate) fn a_leader_with_the_database_of_an_earlier_cluster_stops() {
     assert!(node.output().contains("the database is ahead of the leader's log"), "{}", node.output());
 }
 
+/// A new ext4 volume has the directory `lost+found`.
+pub(crate) fn a_new_volume_counts_as_empty() {
+    let directory = tempfile::tempdir().unwrap();
+    fs::create_dir(directory.path().join("lost+found")).unwrap();
+    let [address] = free_addresses();
+    let new = || {
+        let mut command = child("raft_sqlite");
+        command.args(["new", ".", "1", &address, &address]).current_dir(&directory);
+        command
+    };
+
+    let (node, _) = Process::server(&mut new());
+    assert_eq!(node.ask("put key value"), "key: ok");
+    drop(node);
+
+    let mut again = Process::start(new());
+    assert!(!again.wait().success());
+    assert!(again.output().contains("it is not empty"), "{}", again.output());
+}
+
 pub(crate) fn invalid_arguments_leave_no_directory() {
     let directory = tempfile::tempdir().unwrap();
     let address = "127.0.0.1:0";

@@ -127,6 +127,7 @@ fn main() -> ExitCode {
             "fetches::a_node_does_not_start_with_the_wrong_files",
             fetches::a_node_does_not_start_with_the_wrong_files
         ),
+        test("fetches::a_new_volume_counts_as_empty", fetches::a_new_volume_counts_as_empty),
         test("fetches::invalid_arguments_leave_no_directory", fetches::invalid_arguments_leave_no_directory),
         test(
             "fetches::a_checkpoint_stays_unchanged_until_the_database_is_replaced",
