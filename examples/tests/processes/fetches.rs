@@ -296,6 +296,10 @@ pub(crate) fn a_checkpoint_stays_unchanged_until_the_database_is_replaced() {
     assert_child_succeeds("checkpoint");
 }
 
+pub(crate) fn only_a_query_that_misses_a_write_prevents_a_checkpoint() {
+    assert_child_succeeds("queries");
+}
+
 pub(crate) fn no_long_log_is_left_to_the_event_loop() {
     assert_child_succeeds("drain");
 }

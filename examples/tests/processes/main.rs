@@ -62,6 +62,7 @@ use quorate_sim::{
 #[allow(clippy::too_many_lines, reason = "it is the list of the tests")]
 fn main() -> ExitCode {
     run_if_child("checkpoint", fetches::checkpoint::check);
+    run_if_child("queries", fetches::checkpoint::check_queries);
     run_if_child("slow drain", fetches::checkpoint::check_slow_drain);
     run_if_child("drain", fetches::checkpoint::check_drain);
     run_if_child("dynamo", |_| dynamo::main());
@@ -144,6 +145,10 @@ fn main() -> ExitCode {
         test(
             "fetches::an_sqlite_with_unsafe_checkpoints_is_rejected",
             fetches::an_sqlite_with_unsafe_checkpoints_is_rejected
+        ),
+        test(
+            "fetches::only_a_query_that_misses_a_write_prevents_a_checkpoint",
+            fetches::only_a_query_that_misses_a_write_prevents_a_checkpoint
         ),
         test(
             "fetches::no_long_log_is_left_to_the_event_loop",

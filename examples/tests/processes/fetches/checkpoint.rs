@@ -87,6 +87,39 @@ pub(crate) fn check_slow_drain(_: &[&str]) {
     println!("written during the drain");
 }
 
+/// Another program runs one query after another, so SQLite can never empty its log.
+pub(crate) fn check_queries(_: &[&str]) {
+    let mut database = Database::open("cluster").unwrap();
+    let other = Connection::open("state.sqlite").unwrap();
+    let begin_query = || other.execute_batch("BEGIN; SELECT 1 FROM pairs WHERE key = ''").unwrap();
+    let end_query = || other.execute_batch("COMMIT").unwrap();
+
+    begin_query();
+    set_all_keys(&mut database, "a");
+    let error = database.checkpoint().err().unwrap();
+    assert_eq!(error.to_string(), "another program is reading the database");
+
+    end_query();
+    begin_query();
+    let mut checkpoint = database.checkpoint().unwrap();
+    assert_eq!(checkpoint.applied, database.applied());
+    assert_eq!(applied_in_main_file(), database.applied());
+    let expected = fs::read("state.sqlite").unwrap();
+
+    // The checkpoint stays unchanged both during that query and after it.
+    set_all_keys(&mut database, "b");
+    end_query();
+    set_all_keys(&mut database, "c");
+    other.execute_batch("PRAGMA wal_checkpoint(PASSIVE)").unwrap();
+
+    let mut content = Vec::new();
+    checkpoint.content.read_to_end(&mut content).unwrap();
+    assert!(content == expected, "the checkpoint is torn");
+
+    drop(checkpoint);
+    assert_eq!(applied_in_main_file(), database.applied());
+}
+
 pub(crate) fn check(_: &[&str]) {
     let mut database = Database::open("cluster").unwrap();
     database.apply(&[&Bytes::from_static(&[0xff])], database.applied().next()).unwrap(); // not a `put`
