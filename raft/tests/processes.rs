@@ -48,6 +48,9 @@ fn main() -> ExitCode {
         test("a_second_process_does_not_take_the_wal", locked_wal),
         test("a_corrupt_file_is_reported_and_fetched_again", corrupt_file),
         test("a_torn_wal_is_repaired_and_a_corrupt_one_is_rejected", corrupt_wals),
+        #[cfg(unix)]
+        test("a_start_on_a_full_disk_leaves_no_copy_of_the_wal", full_disk),
+        test("a_file_that_cannot_be_stored_is_removed", unstored_file),
         test("a_message_for_another_id_or_cluster_is_dropped", reused_address),
         test("a_peer_with_the_same_id_is_reported", same_id),
         test("a_node_that_is_rejoining_says_so", rejoining),
@@ -459,6 +462,30 @@ fn corrupt_wals() {
     }
 }
 
+/// The example with a limit of zero on the size of files, so that it fails to write as on a full disk.
+#[cfg(unix)]
+fn on_a_full_disk() -> Command {
+    let example = child("example");
+    let mut shell = Command::new("sh");
+    shell.args(["-c", r#"trap '' XFSZ; ulimit -f 0; exec "$0" "$@""#]).arg(example.get_program());
+    shell.envs(example.get_envs().filter_map(|(name, value)| Some((name, value?))));
+    shell
+}
+
+#[cfg(unix)]
+fn full_disk() {
+    let directory = tempfile::tempdir().unwrap();
+    let [address] = free_udp_addresses();
+    let args = ["1", &address, &address];
+    assert_eq!(Node::start(directory.path(), &args).ask("42"), "sum 42");
+
+    let output = on_a_full_disk().args(args).current_dir(&directory).output().unwrap();
+    assert!(String::from_utf8_lossy(&output.stderr).contains("FileTooLarge"), "{output:?}");
+    assert!(!directory.path().join("raft-1.wal.new").exists(), "the copy remains");
+
+    assert_eq!(Node::start(directory.path(), &args).read(), 42);
+}
+
 /// Types a command until its outcome begins with `expected`, and returns that outcome.
 fn retry(node: &Process, command: &str, expected: &str) -> String {
     eventually(expected, || Some(node.ask(command)).filter(|outcome| outcome.starts_with(expected)))
@@ -516,6 +543,22 @@ fn corrupt_file() {
 
     fs::remove_file(path).unwrap();
     assert_eq!(retry(&start("1"), "read", "checksum"), checksum);
+}
+
+/// A directory has the name of the first file, so storing that fails at its last step.
+fn unstored_file() {
+    let directory = tempfile::tempdir().unwrap();
+    fs::create_dir_all(directory.path().join("files-1/0")).unwrap();
+    let [raft_address] = free_udp_addresses();
+    let [file_address] = free_addresses();
+    let args = ["1", &raft_address, &file_address];
+    let mut node = Process::interactive(child("files").args(args).current_dir(&directory));
+    retry(&node, "first", "appended");
+
+    let lines: Vec<_> = (0..8).map(|nth| format!("{nth:0>500}")).collect();
+    node.send(lines.join("\n"));
+    assert!(!node.wait().success());
+    assert!(!directory.path().join("files-1/partial").exists(), "the partial file remains");
 }
 
 /// At first, the test is the only file server that node 3 knows.

@@ -35,7 +35,7 @@ pub(crate) fn run_node(arguments: &[&str]) -> ExitCode {
 }
 
 /// A child whose main thread runs under strace. With `-D`, killing the process kills the child and not strace.
-fn traced(role: &str, options: &[&str]) -> Command {
+pub(crate) fn traced(role: &str, options: &[&str]) -> Command {
     let child = child(role);
     let mut strace = Command::new("strace");
     strace.arg("-D").args(options).arg(child.get_program());
@@ -324,6 +324,25 @@ pub(crate) fn writes_do_not_wait_for_the_sync_after_an_upload() {
     // Rust retries an interrupted sync, so this one never ends.
     let process = Process::interactive(command.stderr(Stdio::null()));
     assert_eq!(process.line(), "written during the drain");
+}
+
+/// Some file systems report a full disk only at the sync.
+pub(crate) fn a_copy_of_the_wal_whose_sync_fails_is_removed() {
+    let directory = tempfile::tempdir().unwrap();
+    let [address] = free_addresses();
+    let args = [".", "1", &address, &address];
+    let start = |mode| Process::server(child("raft_sqlite").arg(mode).args(args).current_dir(&directory)).0;
+    assert_eq!(start("new").ask("put key value"), "key: ok");
+
+    let copy = directory.path().canonicalize().unwrap().join("raft.wal.new");
+    let mut command = traced("raft_sqlite", &["-P", copy.to_str().unwrap(), "-einject=fsync:error=ENOSPC"]);
+    command.arg("start").args(args).current_dir(&directory);
+    let mut process = Process::start(command);
+    assert!(!process.wait().success());
+    assert!(process.output().contains("StorageFull"), "{}", process.output());
+    assert!(!copy.exists(), "the copy remains");
+
+    assert_eq!(start("start").ask("get key"), "key = value");
 }
 
 pub(crate) fn the_parents_of_new_directories_are_synced() {

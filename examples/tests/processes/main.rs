@@ -179,6 +179,13 @@ fn main() -> ExitCode {
             fetches::bursts::the_writes_of_a_burst_share_their_syncs
         )
         .ignored(),
+        test(
+            "fetches::a_copy_of_the_wal_whose_sync_fails_is_removed",
+            fetches::a_copy_of_the_wal_whose_sync_fails_is_removed
+        )
+        .ignored(),
+        test("groups::a_copy_whose_sync_fails_is_removed", groups::a_copy_whose_sync_fails_is_removed)
+            .ignored(),
         test("fetches::the_page_has_the_recipe", fetches::the_page_has_the_recipe),
         test("groups::a_database_belongs_to_one_node", groups::a_database_belongs_to_one_node),
         #[cfg(unix)]

@@ -17,6 +17,8 @@ fn main() -> ExitCode {
         test("a_saga_completes_despite_torn_writes_and_bad_input", || with_wal(a_saga_completes)),
         test("a_locked_or_corrupt_wal_is_left_alone", || with_wal(a_locked_or_corrupt_wal_is_left_alone)),
         test("a_start_writes_the_wal_again", || with_wal(a_start_writes_the_wal_again)),
+        #[cfg(unix)]
+        test("a_full_disk_leaves_no_copy", || with_wal(a_full_disk_leaves_no_copy)),
         test("sagas_survive_a_compatible_upgrade", || with_wal(upgrades::sagas_survive_a_compatible_upgrade)),
         test("sagas_survive_a_rejected_upgrade", || with_wal(upgrades::sagas_survive_a_rejected_upgrade)),
     ])
@@ -125,4 +127,25 @@ fn a_start_writes_the_wal_again(wal: &Path) {
 
     fs::write(unsynced, [0; 100]).unwrap();
     Example::start(wal).ask("start bob", &["n1-1-0: run hotel for ann", "n1-2 started"]);
+}
+
+/// The example with a limit of zero on the size of files, so that it fails to write as on a full disk.
+#[cfg(unix)]
+fn on_a_full_disk() -> std::process::Command {
+    let example = child("example");
+    let mut shell = std::process::Command::new("sh");
+    shell.args(["-c", r#"trap '' XFSZ; ulimit -f 0; exec "$0" "$@""#]).arg(example.get_program());
+    shell.envs(example.get_envs().filter_map(|(name, value)| Some((name, value?))));
+    shell
+}
+
+#[cfg(unix)]
+fn a_full_disk_leaves_no_copy(wal: &Path) {
+    Example::start(wal).ask("start ann", &["n1-1 started"]);
+
+    let output = on_a_full_disk().arg(wal).output().unwrap();
+    assert!(String::from_utf8_lossy(&output.stderr).contains("FileTooLarge"), "{output:?}");
+    assert!(!wal.with_extension("wal.new").exists(), "the copy remains");
+
+    Example::start(wal).expect(&["n1-1-0: run hotel for ann"]);
 }
