@@ -129,6 +129,23 @@ pub(crate) fn the_follower_waits_for_a_program_that_reads_its_database() {
     cluster.finish();
 }
 
+/// `raft_udp` and `raft_files` have the same WAL.
+#[cfg(unix)]
+pub(crate) fn a_start_and_a_fetch_keep_the_owner() {
+    use crate::owners::{assert_kept, give_away};
+
+    let mut cluster = with_lagging_node();
+    fs::remove_file(cluster.path(3).join("raft.wal.lock")).unwrap();
+    give_away(&cluster.path(3));
+
+    cluster.start(3);
+    cluster.write_until_logged(3, REPLACED);
+    cluster.write_until_caught_up(3);
+    cluster.kill(3);
+
+    assert_kept(&cluster.path(3), &["raft.wal", "state.sqlite"]);
+}
+
 pub(crate) fn the_leader_is_killed_during_a_fetch() {
     // The database must not fit into the buffers of the sockets, or the leader would have sent all of it.
     let mut cluster = with_lagging_node();

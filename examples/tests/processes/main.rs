@@ -25,6 +25,8 @@ mod key_values;
 #[path = "../../multi_raft/main.rs"]
 #[allow(dead_code, reason = "its main keeps long logs")]
 mod multi_raft;
+#[cfg(unix)]
+mod owners;
 #[path = "../../postgres.rs"]
 #[allow(dead_code, reason = "its main has fixed addresses")]
 mod postgres;
@@ -206,6 +208,15 @@ fn main() -> ExitCode {
         test("key_values::a_lost_disk_starts_no_cluster", key_values::a_lost_disk_starts_no_cluster),
         test("key_values::a_burst_succeeds", key_values::a_burst_succeeds),
         test("key_values::every_write_is_applied_once", || run(key_values::every_write_is_applied_once)),
+        // These need root.
+        #[cfg(unix)]
+        test("owners::a_conversion_keeps_the_owner", owners::a_conversion_keeps_the_owner).ignored(),
+        #[cfg(unix)]
+        test("owners::a_start_of_multi_raft_keeps_the_owner", owners::a_start_of_multi_raft_keeps_the_owner)
+            .ignored(),
+        #[cfg(unix)]
+        test("fetches::a_start_and_a_fetch_keep_the_owner", fetches::a_start_and_a_fetch_keep_the_owner)
+            .ignored(),
         test("stored::multi_raft_continues", stored::multi_raft_continues),
         test("stored::multi_raft_continues_from_redb_5", stored::multi_raft_continues_from_redb_5),
         test(

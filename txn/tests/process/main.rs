@@ -19,6 +19,9 @@ fn main() -> ExitCode {
         test("a_start_writes_the_wal_again", || with_wal(a_start_writes_the_wal_again)),
         #[cfg(unix)]
         test("a_full_disk_leaves_no_copy", || with_wal(a_full_disk_leaves_no_copy)),
+        // This needs root.
+        #[cfg(unix)]
+        test("a_start_keeps_the_owner", || with_wal(a_start_keeps_the_owner)).ignored(),
         test("sagas_survive_a_compatible_upgrade", || with_wal(upgrades::sagas_survive_a_compatible_upgrade)),
         test("sagas_survive_a_rejected_upgrade", || with_wal(upgrades::sagas_survive_a_rejected_upgrade)),
     ])
@@ -148,4 +151,23 @@ fn a_full_disk_leaves_no_copy(wal: &Path) {
     assert!(!wal.with_extension("wal.new").exists(), "the copy remains");
 
     Example::start(wal).expect(&["n1-1-0: run hotel for ann"]);
+}
+
+#[cfg(unix)]
+fn a_start_keeps_the_owner(wal: &Path) {
+    use std::os::unix::fs::{MetadataExt, chown};
+
+    const USER: u32 = 1_234;
+    const GROUP: u32 = 5_678;
+
+    let lock = wal.with_extension("wal.lock");
+    Example::start(wal).ask("start ann", &["n1-1 started"]);
+    fs::remove_file(&lock).unwrap();
+    chown(wal, Some(USER), Some(GROUP)).expect("this test needs root");
+
+    Example::start(wal).expect(&["n1-1-0: run hotel for ann"]);
+    for path in [wal, &lock] {
+        let file = fs::metadata(path).unwrap();
+        assert_eq!((file.uid(), file.gid()), (USER, GROUP), "{}", path.display());
+    }
 }
