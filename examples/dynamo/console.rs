@@ -34,7 +34,7 @@ pub(super) fn run(node: &SyncSender<Arrival>, outcomes: &Receiver<Outcome>) -> i
         node.send(Arrival::Command(command)).map_err(|_| io::Error::other("the node has stopped"))?;
 
         if let Outcome::Values(values) = outcomes.recv().map_err(io::Error::other)? {
-            writeln!(io::stdout(), "{:?}", Vec::from_iter(values.values()))?;
+            writeln!(io::stdout(), "{:?}", values.values().collect::<Vec<_>>())?;
             printed.insert(key, values);
         } else {
             writeln!(

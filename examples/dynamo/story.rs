@@ -26,7 +26,8 @@ pub(crate) fn tell(seed: u64) -> Result<()> {
         cluster.start(id)?;
     }
     cluster.settle()?;
-    cluster.say(&format!("gossip tells n5 about {:?}", Vec::from_iter(cluster.store(n5).peers.ids())));
+    let peers: Vec<_> = cluster.store(n5).peers.ids().collect();
+    cluster.say(&format!("gossip tells n5 about {peers:?}"));
     for number in 1..30 {
         cluster.request(n1, put(&format!("key {number}"), "value", &Values::new()))?;
     }
@@ -92,18 +93,18 @@ impl Cluster {
 
     fn get(&mut self, id: NodeId) -> Result<Values> {
         let values = self.request(id, Command::Get { key: "cart".to_owned() })?;
-        self.say(&format!("{id}: get cart = {:?}", Vec::from_iter(values.values())));
+        self.say(&format!("{id}: get cart = {:?}", values.values().collect::<Vec<_>>()));
         Ok(values)
     }
 
     fn show_placement(&mut self) -> Result<()> {
         self.settle()?;
         let count = |id: &NodeId| format!("{id} has {}", self.store(*id).replica.keys().count());
-        self.say(&format!("of 30 keys, {}", Vec::from_iter(self.running.iter().map(count)).join(", ")));
-        self.say(&format!(
-            "the ring puts the cart on {:?}",
-            self.store(self.running[0]).peers.owners("cart")
-        ));
+        let counts: Vec<_> = self.running.iter().map(count).collect();
+        self.say(&format!("of 30 keys, {}", counts.join(", ")));
+
+        let owners = self.store(self.running[0]).peers.owners("cart");
+        self.say(&format!("the ring puts the cart on {owners:?}"));
         Ok(())
     }
 

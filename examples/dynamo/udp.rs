@@ -61,7 +61,10 @@ pub(super) fn run(arguments: &[String]) -> Result<()> {
     let from_socket = to_loop.clone();
     let receiving = socket.try_clone()?;
     thread::spawn(move || receive(id, &receiving, &from_socket));
-    thread::spawn(move || to_loop.send(Arrival::EndOfInput(console::run(&to_loop, &outcomes))));
+    thread::spawn(move || {
+        let result = console::run(&to_loop, &outcomes);
+        let _ = to_loop.send(Arrival::EndOfInput(result)); // the loop may have failed already
+    });
     drive(id, node, &socket, &arrivals, &to_console)
 }
 

@@ -23,14 +23,14 @@ fn main() -> ExitCode {
 }
 
 fn a_pair_allocates_nothing_per_step() {
-    let note = || {
+    let half = || {
         let mut note = Note::default();
         note.texts.reserve(2 * ROUNDS);
         note
     };
     let peer = NodeId(2);
     let now = Time::ZERO;
-    let mut node = Stepper::new(Pair::new(note(), note()));
+    let mut node = Stepper::new(Pair::new(half(), half()));
 
     let mut issued = Ticket::NONE;
     let mut run = || {

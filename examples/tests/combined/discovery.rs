@@ -5,7 +5,7 @@ use std::time::Duration;
 use quorate_machine::{Lab, Rng};
 use quorate_sim::depth;
 
-include!("recipe.rs");
+include!("discovery/recipe.rs");
 
 const IDS: [NodeId; 5] = [NodeId(1), NodeId(2), NodeId(3), NodeId(4), NodeId(5)];
 
@@ -103,7 +103,7 @@ impl Cluster {
 #[test]
 fn the_page_has_the_recipe() {
     let page = include_str!("../../../machine/docs/combining.md").replace('\r', "");
-    assert!(page.contains(&include_str!("recipe.rs").replace('\r', "")));
+    assert!(page.contains(&include_str!("discovery/recipe.rs").replace('\r', "")));
 }
 
 #[test]

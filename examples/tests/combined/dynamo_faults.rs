@@ -101,7 +101,7 @@ impl Subject for Dynamo {
         if let Input::Receive { message: Second(message), .. } = &mut input {
             match (self.bug, message) {
                 (Some(Bug::AcknowledgesWithoutStoring), Message::Merge { values, .. }) => {
-                    *values = Values::new()
+                    *values = Values::new();
                 }
                 (Some(Bug::LastWriteWins), Message::Write { key, write, .. }) => {
                     write.context = node.second().replica.get(key).context();
@@ -143,7 +143,7 @@ impl Subject for Dynamo {
                     marks.hit("siblings are read");
                 }
                 Effect::Emit(Second(Event { outcome: Outcome::Timeout, .. })) => {
-                    marks.hit("a request times out")
+                    marks.hit("a request times out");
                 }
                 Effect::Emit(First(gossip::Event::Gone { why: gossip::Why::Silent { .. }, .. })) => {
                     marks.hit("gossip declares a node dead");

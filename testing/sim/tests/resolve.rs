@@ -51,7 +51,7 @@ impl Machine for Caller {
                 self.received.push(message);
                 self.received.sort_unstable();
             }
-            _ => {}
+            Input::Submit { .. } | Input::Persisted(_) | Input::Wake => {}
         }
     }
 
