@@ -26,6 +26,7 @@ pub(super) fn run(node: &SyncSender<Arrival>, outcomes: &Receiver<Outcome>) -> i
             }
         };
 
+        let caveat = if value.is_some() { "; the put may still take effect" } else { "" };
         let context = printed.get(&key).map(Values::context).unwrap_or_default();
         let command = match value {
             Some(value) => Command::Put { key: key.clone(), write: Write { value, context } },
@@ -37,10 +38,7 @@ pub(super) fn run(node: &SyncSender<Arrival>, outcomes: &Receiver<Outcome>) -> i
             writeln!(io::stdout(), "{:?}", values.values().collect::<Vec<_>>())?;
             printed.insert(key, values);
         } else {
-            writeln!(
-                io::stdout(),
-                "error: fewer than two nodes have responded; a put may still take effect"
-            )?;
+            writeln!(io::stdout(), "error: fewer than two nodes have responded{caveat}")?;
         }
     }
     Ok(())
