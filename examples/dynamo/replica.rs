@@ -11,8 +11,8 @@ pub(crate) struct Replica {
     id: NodeId,
     epochs: Rng,
     entries: BTreeMap<String, Entry>,
-    /// The key with which the next repair begins.
-    cursor: String,
+    /// The keys that the current round of repairs has not reached yet.
+    unrepaired: Vec<String>,
 }
 
 #[derive(Clone, Debug, Hash)]
@@ -27,7 +27,7 @@ struct Entry {
 
 impl Replica {
     pub(super) const fn new(id: NodeId, epochs: Rng) -> Self {
-        Self { id, epochs, entries: BTreeMap::new(), cursor: String::new() }
+        Self { id, epochs, entries: BTreeMap::new(), unrepaired: Vec::new() }
     }
 
     pub(crate) fn keys(&self) -> impl Iterator<Item = &String> {
@@ -50,16 +50,19 @@ impl Replica {
         }
     }
 
-    /// Returns the next keys to repair. After the last key, it begins again with the first.
+    /// Returns the next keys to repair. New keys wait for the next round, so that they cannot starve the old ones.
     pub(super) fn begin_repairs(&mut self, count: usize) -> Vec<String> {
-        let mut entries = self.entries.range_mut(self.cursor.clone()..);
-        let mut keys = Vec::new();
-        for (key, entry) in entries.by_ref().take(count) {
-            entry.confirmed.clear();
-            keys.push(key.clone());
+        if self.unrepaired.is_empty() {
+            self.unrepaired = self.entries.keys().cloned().collect();
         }
 
-        self.cursor = entries.next().map(|(key, _)| key.clone()).unwrap_or_default();
+        let mut keys = Vec::new();
+        for key in self.unrepaired.split_off(self.unrepaired.len().saturating_sub(count)) {
+            if let Some(entry) = self.entries.get_mut(&key) {
+                entry.confirmed.clear();
+                keys.push(key);
+            }
+        }
         keys
     }
 

@@ -1,4 +1,4 @@
-//! Runs the nodes in a `Lab`, whose network and clock are virtual, and prints what happens.
+//! Runs the nodes in a `Lab`, whose network and clock are virtual, and describes what happens.
 
 use std::{error::Error, time::Duration};
 
@@ -16,12 +16,12 @@ use super::{
 
 type Result<T> = std::result::Result<T, Box<dyn Error>>;
 
-pub(crate) fn tell(seed: u64) -> Result<()> {
-    let mut cluster = Cluster { lab: Lab::with_seed(seed), running: Vec::new() };
+pub(crate) fn tell(seed: u64) -> Result<String> {
+    let mut cluster = Cluster { lab: Lab::with_seed(seed), running: Vec::new(), lines: Vec::new() };
     cluster.lab.resolve(node::resolve);
     let [n1, n2, n3, n4, n5, n6] = [1, 2, 3, 4, 5, 6].map(NodeId);
 
-    println!("Five nodes start. Each knows only the address of n1.");
+    cluster.chapter("Five nodes start. Each knows only the address of n1.");
     for id in [n1, n2, n3, n4, n5] {
         cluster.start(id)?;
     }
@@ -35,7 +35,7 @@ pub(crate) fn tell(seed: u64) -> Result<()> {
     cluster.show_placement()?;
 
     let crashed = cluster.store(n1).peers.owners("cart")[0];
-    println!("\n{crashed} crashes, and a client writes the cart immediately.");
+    cluster.chapter(&format!("{crashed} crashes, and a client writes the cart immediately."));
     cluster.lab.crash(crashed);
     cluster.running.retain(|id| *id != crashed);
     let [a, b, c, d] = cluster.running[..].try_into()?;
@@ -46,23 +46,24 @@ pub(crate) fn tell(seed: u64) -> Result<()> {
     cluster.say(&format!("gossip has declared {crashed} dead, and the others have restored its copies"));
     cluster.show_placement()?;
 
-    println!("\nA partition separates {a} and {b} from {c} and {d}. Both sides write the cart.");
+    cluster
+        .chapter(&format!("A partition separates {a} and {b} from {c} and {d}. Both sides write the cart."));
     cluster.lab.lose(move |from, to, _| [a, b].contains(&from) != [a, b].contains(&to));
     cluster.put(a, "milk, tea, eggs", &cart)?;
     cluster.put(d, "milk, tea, bread", &cart)?;
 
-    println!("\nThe partition heals. Neither write has seen the other, so both are kept as siblings.");
+    cluster.chapter("The partition heals. Neither write has seen the other, so both are kept as siblings.");
     cluster.lab.lose(|_, _, _| false);
     cluster.settle()?;
     let siblings = cluster.get(b)?;
     cluster.put(b, "milk, tea, eggs, bread", &siblings)?;
     cluster.get(c)?;
 
-    println!("\nA sixth node starts, and takes over its share of the keys.");
+    cluster.chapter("A sixth node starts, and takes over its share of the keys.");
     cluster.start(n6)?;
     cluster.show_placement()?;
     cluster.get(n6)?;
-    Ok(())
+    Ok(cluster.lines.join("\n").trim_start().to_owned())
 }
 
 /// A put that replaces the values that its client has read.
@@ -73,6 +74,7 @@ fn put(key: &str, value: &str, read: &Values) -> Command {
 struct Cluster {
     lab: Lab<Node>,
     running: Vec<NodeId>,
+    lines: Vec<String>,
 }
 
 /// What the story does, and shows.
@@ -108,8 +110,13 @@ impl Cluster {
         Ok(())
     }
 
-    fn say(&self, text: &str) {
-        println!("{:6.1} s  {text}", self.lab.now().since(Time::ZERO).as_secs_f64());
+    fn chapter(&mut self, text: &str) {
+        self.lines.push(format!("\n{text}"));
+    }
+
+    fn say(&mut self, text: &str) {
+        let seconds = self.lab.now().since(Time::ZERO).as_secs_f64();
+        self.lines.push(format!("{seconds:6.1} s  {text}"));
     }
 }
 

@@ -5,7 +5,7 @@ use std::{
     collections::BTreeMap,
     error::Error,
     hash::{BuildHasher, RandomState},
-    io,
+    io::{self, Write as _},
     net::{SocketAddr, UdpSocket},
     sync::mpsc::{self, Receiver, Sender, SyncSender},
     thread,
@@ -54,7 +54,7 @@ pub(super) fn run(arguments: &[String]) -> Result<()> {
     let pair = Node::recover(node::config(id, address.to_string()), Default::default(), seed, Time::ZERO)?;
     let mut node = Stepper::new(pair);
     node.submit(Time::ZERO, First(gossip::Command::Join(seed_addresses)));
-    println!("{id} listens on {address}");
+    writeln!(io::stdout(), "{id} listens on {address}")?;
 
     let (to_loop, arrivals) = mpsc::sync_channel(256);
     let (to_console, outcomes) = mpsc::channel();

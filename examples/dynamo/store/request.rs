@@ -12,6 +12,8 @@ use super::{
 };
 
 const QUORUM: usize = 2;
+/// A retry can store a put twice, so this must exceed the usual round trip.
+const RETRY_AFTER: Duration = Duration::from_millis(500);
 const TIMEOUT: Duration = Duration::from_secs(3);
 
 #[derive(Clone, Debug)]
@@ -23,7 +25,7 @@ pub(super) struct Request {
     /// The merged values of the replicas that have responded.
     values: Values,
     responded: BTreeSet<NodeId>,
-    expires_at: Time,
+    began_at: Time,
 }
 
 impl Store {
@@ -36,9 +38,8 @@ impl Store {
         out: &mut OutboxOf<Self>,
     ) {
         let id = self.rng.draw();
-        let expires_at = now + TIMEOUT;
         let request =
-            Request { tag, key, write, values: Values::new(), responded: BTreeSet::new(), expires_at };
+            Request { tag, key, write, values: Values::new(), responded: BTreeSet::new(), began_at: now };
         self.requests.insert(id, request);
         self.ask_replicas(now, id, out);
     }
@@ -67,11 +68,12 @@ impl Store {
     /// A message may have been lost, or φ may now suspect a replica.
     pub(super) fn retry_requests(&mut self, now: Time, out: &mut OutboxOf<Self>) {
         for (id, request) in self.requests.clone() {
-            if now < request.expires_at {
-                self.ask_replicas(now, id, out);
-            } else {
+            let age = now.since(request.began_at);
+            if age >= TIMEOUT {
                 out.emit(Event { tag: request.tag, outcome: Outcome::Timeout });
                 self.requests.remove(&id);
+            } else if age >= RETRY_AFTER {
+                self.ask_replicas(now, id, out);
             }
         }
     }

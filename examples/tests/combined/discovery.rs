@@ -165,6 +165,40 @@ fn a_silent_voter_stays_until_an_operator_removes_it() {
 }
 
 #[test]
+fn an_operator_need_not_wait_until_gossip_has_noticed_the_stop() {
+    let mut cluster = Cluster::with_five_voters(0);
+    cluster.crash(IDS[4]);
+    cluster.lab.submit(IDS[1], Second(raft::Command::ChangeMembership(vec![Change::Remove { id: IDS[4] }])));
+    cluster.run(60);
+    cluster.assert_voters(&IDS[..4]);
+}
+
+#[test]
+fn a_node_that_dies_while_it_joins_does_not_hold_up_the_others() {
+    let mut cluster = Cluster::bootstrap(0);
+    cluster.lab.lose(|_, to, message| to == IDS[4] && matches!(message, Second(_)));
+    cluster.run(3);
+    assert!(cluster.raft(FIRST_NODE).members().joining().any(|id| id == IDS[4]));
+
+    cluster.crash(IDS[4]);
+    cluster.run(60);
+    cluster.assert_voters(&IDS[..4]);
+}
+
+#[test]
+fn raft_learns_the_new_address_of_a_voter() {
+    let mut cluster = Cluster::with_five_voters(0);
+    let (_, raft) = config(IDS[2], Some(100));
+    cluster.lab.start(IDS[2], (gossip::Config::new(IDS[2], "3"), raft)).unwrap();
+    cluster.lab.submit(IDS[2], join());
+    cluster.discoveries.insert(IDS[2], Discovery::default());
+
+    cluster.run(30);
+    cluster.assert_voters(&IDS);
+    assert_eq!(cluster.raft(IDS[4]).address(IDS[2]).unwrap(), "3");
+}
+
+#[test]
 fn a_follower_and_then_the_leader_leave() {
     let mut cluster = Cluster::with_five_voters(0);
     assert_eq!(cluster.raft(FIRST_NODE).leader(), Some(FIRST_NODE));
@@ -182,5 +216,8 @@ fn a_follower_and_then_the_leader_leave() {
     cluster.lose_disk(IDS[4]);
     cluster.start(IDS[4]);
     cluster.run(10);
-    cluster.assert_voters(&IDS[1..]);
+    for _ in 0..5 {
+        cluster.run(1);
+        cluster.assert_voters(&IDS[1..]);
+    }
 }

@@ -1,12 +1,14 @@
-//! The rules of the example `dynamo` that random faults rarely need: new epochs, safe handoffs and the pace of repair.
+//! The rules of the example `dynamo` that its simulation rarely needs or does not check, and its story.
 
 use std::{collections::BTreeSet, time::Duration};
 
 use quorate_machine::{Durable as _, Effect, NodeId, Stepper, Time};
+use quorate_sim::depth;
 
 use crate::dynamo::{
-    message::{Command, Message, Values, Write},
+    message::{Command, Message, Outcome, Values, Write},
     store::Store,
+    story,
 };
 
 const OWN: NodeId = NodeId(1);
@@ -93,5 +95,75 @@ fn repair_sends_160_keys_per_second_and_reaches_all() {
             }
         }
         assert_eq!(repaired.len() as u64, 160 * second);
+    }
+}
+
+#[test]
+fn new_keys_do_not_starve_the_repair_of_an_old_one() {
+    let (mut node, _) = start(1);
+    write(&mut node, "a", "old");
+
+    let mut repairs = 0;
+    for tick in 0..12 {
+        for number in 0..33 {
+            write(&mut node, &format!("order {tick:02} {number:02}"), "new");
+        }
+        while let Some(effect) = node.poll(NOW + tick * Duration::from_millis(200)) {
+            if matches!(effect, Effect::Send { message: Message::Repair { key, .. }, .. } if key == "a") {
+                repairs += 1;
+            }
+        }
+    }
+    assert!(repairs > 3, "the old key was sent to its owners in only one round");
+}
+
+/// The messages that the node sends at this time, except for heartbeats.
+fn sent(node: &mut Stepper<Store>, millis: u64) -> Vec<Message> {
+    let mut messages = Vec::new();
+    while let Some(effect) = node.poll(NOW + Duration::from_millis(millis)) {
+        if let Effect::Send { message, .. } = effect {
+            messages.push(message);
+        }
+    }
+    messages.retain(|message| !matches!(message, Message::Heartbeat));
+    messages
+}
+
+#[test]
+fn a_put_is_sent_again_only_after_half_a_second() {
+    let (mut node, key) = start(1);
+    let write = Write { value: "value".to_owned(), context: Values::new().context() };
+    node.submit(NOW, Command::Put { key, write });
+    assert_eq!([0, 200, 400, 600].map(|millis| sent(&mut node, millis).len()), [1, 0, 0, 1]);
+}
+
+#[test]
+fn a_get_merges_two_responses() {
+    let (mut node, key) = start(1);
+    node.submit(NOW, Command::Get { key: key.clone() });
+    let Message::Merge { request, .. } = sent(&mut node, 0)[0] else { panic!("expected a request") };
+    for seed in [0, 1] {
+        let values = write(&mut start(seed).0, &key, "value");
+        node.receive(NOW, PEERS[usize::try_from(seed).unwrap()], Message::Response { request, values });
+    }
+
+    let Some(Effect::Emit(event)) = node.poll(NOW) else { panic!("expected an outcome") };
+    assert!(matches!(event.outcome, Outcome::Values(values) if values.len() == 2));
+}
+
+#[test]
+fn a_peer_that_never_sends_a_heartbeat_is_skipped() {
+    let (node, key) = start(1);
+    assert_eq!(node.machine().peers.replicas(NOW + Duration::from_secs(2), &key), [OWN]);
+}
+
+#[test]
+fn the_story_needs_no_lucky_seed() {
+    for seed in depth::seeds(10) {
+        let story = story::tell(seed).unwrap();
+        let reads: Vec<_> = story.lines().filter_map(|line| line.split_once("get cart = ")).collect();
+        let [(_, siblings), (_, merged), (_, after_join)] = reads[..] else { panic!("{story}") };
+        assert!(siblings.contains(r#""milk, tea, eggs""#) && siblings.contains(r#""milk, tea, bread""#));
+        assert_eq!([merged, after_join], [r#"["milk, tea, eggs, bread"]"#; 2]);
     }
 }

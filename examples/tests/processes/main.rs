@@ -68,7 +68,6 @@ fn main() -> ExitCode {
     run_if_child("slow drain", fetches::checkpoint::check_slow_drain);
     run_if_child("drain", fetches::checkpoint::check_drain);
     run_if_child("dynamo", |_| dynamo::main());
-    run_if_child("dynamo story", |arguments| dynamo::story::tell(arguments[0].parse().unwrap()));
     run_if_child("raft_sqlite", |arguments| {
         raft_sqlite::Options::parse(arguments).and_then(raft_sqlite::run)
     });
@@ -84,7 +83,6 @@ fn main() -> ExitCode {
     run_if_child("warehouse", warehouse::run_node);
     run_tests!([
         test("carts::the_pages_show_the_story", carts::the_pages_show_the_story),
-        test("carts::the_story_needs_no_lucky_seed", carts::the_story_needs_no_lucky_seed),
         test("carts::keys_survive_a_kill_of_each_process", carts::keys_survive_a_kill_of_each_process),
         test(
             "carts::a_put_replaces_only_what_its_console_has_printed",

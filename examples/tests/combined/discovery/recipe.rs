@@ -1,4 +1,4 @@
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use quorate_gossip::{self as gossip, Gossip, Why};
 use quorate_machine::Either::{self, First, Second};
@@ -20,7 +20,7 @@ fn config(id: NodeId, rejoin: Option<u64>) -> <Node as Durable>::Config {
     (gossip::Config::new(id, id.to_string()), raft)
 }
 
-/// Submit this after every start.
+/// Submit this after every start. One of the seed addresses must belong to a member that still runs.
 fn join() -> Command {
     First(gossip::Command::Join(vec!["n1".into(), "n2".into()]))
 }
@@ -28,10 +28,13 @@ fn join() -> Command {
 /// Makes the voters follow the members of gossip. Each process has one, and passes all its events to it.
 #[derive(Default)]
 struct Discovery {
-    members: BTreeMap<NodeId, Bytes>,
-    /// Every node notes who has left, because any node may be the next leader.
-    left: BTreeSet<NodeId>,
-    voters: Vec<NodeId>,
+    /// The addresses of the members that gossip considers alive.
+    alive: BTreeMap<NodeId, Bytes>,
+    /// Every node notes who is gone, because any node may be the next leader.
+    gone: BTreeMap<NodeId, Why>,
+    /// The addresses of Raft's members. Those that are `joining` still catch up, and do not vote yet.
+    added: BTreeMap<NodeId, Bytes>,
+    joining: Vec<NodeId>,
     is_leader: bool,
 }
 
@@ -39,16 +42,17 @@ impl Discovery {
     fn observe(&mut self, event: &Event) {
         match event {
             First(gossip::Event::Up(member)) => {
-                self.members.insert(member.id, member.address.clone());
-                self.left.remove(&member.id);
+                self.alive.insert(member.id, member.address.clone());
+                self.gone.remove(&member.id);
             }
             First(gossip::Event::Gone { id, why }) => {
-                self.members.remove(id);
-                if *why == Why::Left {
-                    self.left.insert(*id);
-                }
+                self.alive.remove(id);
+                self.gone.insert(*id, *why);
             }
-            Second(raft::Event::Membership(members)) => self.voters = members.target(),
+            Second(raft::Event::Membership(members)) => {
+                self.added = members.addresses().clone();
+                self.joining = members.joining().collect();
+            }
             Second(raft::Event::Role { role, .. }) => self.is_leader = *role == Role::Leader,
             First(_) | Second(_) => {}
         }
@@ -57,13 +61,16 @@ impl Discovery {
     /// Call this about once a second, and submit the result. That also retries a change that has failed.
     fn next_change(&self) -> Option<Command> {
         let mut changes = Vec::new();
-        for (id, address) in &self.members {
-            if !self.voters.contains(id) {
+        for (id, address) in &self.alive {
+            // The node is new, or has a new address.
+            if self.added.get(id) != Some(address) {
                 changes.push(Change::AddVoter { id: *id, address: address.clone() });
             }
         }
-        for id in &self.voters {
-            if self.left.contains(id) {
+        for (id, why) in &self.gone {
+            // A silent voter stays. But a node that dies while it joins would hold up all later changes.
+            let has_left = *why == Why::Left && self.added.contains_key(id);
+            if has_left || self.joining.contains(id) {
                 changes.push(Change::Remove { id: *id });
             }
         }
@@ -76,7 +83,7 @@ impl Discovery {
 
     /// Takes this node out of the cluster permanently. It gets no `Gone` for itself, but may be the leader.
     fn leave(&mut self, own_id: NodeId) -> Command {
-        self.left.insert(own_id);
+        self.gone.insert(own_id, Why::Left);
         First(gossip::Command::Leave)
     }
 }
