@@ -19,14 +19,11 @@ pub(crate) mod api {
         builder.start(Image::default(), seed, Time::ZERO).expect("a new node")
     }
 
-    pub(super) const fn wrap(command: Command) -> Command {
-        command
+    /// This log runs alone, so its commands and events need no wrapper.
+    macro_rules! wrap {
+        ($($it:tt)*) => { $($it)* };
     }
-
-    #[expect(clippy::unnecessary_wraps, reason = "in a pair, an event can belong to the other half")]
-    pub(super) const fn unwrap(event: &Event) -> Option<&Event> {
-        Some(event)
-    }
+    pub(super) use wrap;
 
     pub(crate) const fn compact(upto: Index, state: Bytes) -> Command {
         Command::Compact { upto, state }

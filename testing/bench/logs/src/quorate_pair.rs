@@ -10,7 +10,7 @@ mod api {
     use core::time::Duration;
 
     use quorate_gossip::{self as gossip, Gossip};
-    use quorate_machine::{Either, NodeId, Pair, Time};
+    use quorate_machine::{NodeId, Pair, Time};
     use quorate_raft::node::RaftNode;
     pub(super) use quorate_raft::node::{Command, Event, Index, Role};
 
@@ -31,14 +31,9 @@ mod api {
         Pair::new(gossip, quorate_node::api::start(id, seed))
     }
 
-    pub(super) const fn wrap(command: Command) -> Either<gossip::Command, Command> {
-        Either::Second(command)
+    /// Turns Raft's command, or a pattern of its event, into the pair's.
+    macro_rules! wrap {
+        ($($it:tt)*) => { quorate_machine::Either::Second($($it)*) };
     }
-
-    pub(super) const fn unwrap(event: &Either<gossip::Event, Event>) -> Option<&Event> {
-        match event {
-            Either::First(_) => None,
-            Either::Second(event) => Some(event),
-        }
-    }
+    pub(super) use wrap;
 }

@@ -22,14 +22,11 @@ mod api {
         Log::recover(config, Image::default(), seed, Time::ZERO).expect("a new node")
     }
 
-    pub(super) const fn wrap(command: Command) -> Command {
-        command
+    /// This log runs alone, so its commands and events need no wrapper.
+    macro_rules! wrap {
+        ($($it:tt)*) => { $($it)* };
     }
-
-    #[expect(clippy::unnecessary_wraps, reason = "in a pair, an event can belong to the other half")]
-    pub(super) const fn unwrap(event: &Event) -> Option<&Event> {
-        Some(event)
-    }
+    pub(super) use wrap;
 
     pub(super) fn compact(upto: Index, state: Bytes) -> Command {
         Command::Compact { upto, parts: vec![state] }
