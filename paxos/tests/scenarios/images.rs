@@ -5,7 +5,7 @@ use std::sync::Arc;
 use quorate_machine::{Durable, Machine, Outbox, Time};
 use quorate_paxos::{
     log::{
-        Body, Config, ConfigError, Entry, Epoch, Event, Image, Index, Log, LogId, Message, Payload,
+        Body, Command, Config, ConfigError, Entry, Epoch, Event, Image, Index, Log, LogId, Message, Payload,
         RecordError, RecoverError, Snapshot, Vote,
     },
     synod::Ballot,
@@ -90,6 +90,95 @@ pub fn a_compacted_log_without_a_snapshot_begins_no_transfer() {
     let effects = out.len();
     log.receive(Time::ZERO, id(3), message(Body::Fetch { after: Index::ZERO, held: None }), &mut out);
     assert_eq!(out.len(), effects);
+}
+
+/// The log begins after index 5, and has one entry.
+fn compacted(snapshot: Option<Snapshot>) -> Image {
+    let entries = [Entry { ballot: BALLOT, payload: Payload::Data("kept".into()) }].into();
+    let vote = Vote { epoch: Index::ZERO, ballot: BALLOT };
+    Image { promised: BALLOT, vote, base: at(5), entries, snapshot, ..Image::default() }
+}
+
+/// Nodes 1 and 2 have elected a leader from compacted logs without a snapshot. Node 3 is down, and has no entries.
+fn two_without_snapshots() -> Lab {
+    let mut lab = Lab::new(3);
+    for node in [1, 2, 3].map(id) {
+        lab.crash(node);
+    }
+    for node in [1, 2].map(id) {
+        lab.net.replace_disk(node, compacted(None));
+        lab.adjust(node, |config| config.applied = Index(5));
+    }
+
+    lab.elect();
+    lab.pass(ELECTION);
+    lab
+}
+
+#[test]
+pub fn a_compacted_log_without_a_snapshot_keeps_its_indices_after_a_restart() {
+    let mut lab = two_without_snapshots();
+    lab.propose(id(1), "new");
+    lab.pass(ELECTION);
+
+    for node in [1, 2].map(id) {
+        lab.crash(node);
+        assert_eq!(lab.net.disk(node).expect("records that fit").base, at(5));
+        lab.start(node);
+    }
+
+    lab.elect();
+    lab.pass(ELECTION);
+    for node in [1, 2].map(id) {
+        assert_eq!(lab.applied(node), ["kept", "new"], "at {node}");
+    }
+}
+
+#[test]
+pub fn a_compacted_log_without_a_snapshot_records_its_initial_voters() {
+    let mut lab = two_without_snapshots();
+    lab.crash(id(2));
+    lab.adjust(id(1), |config| config.voters = voters(&[1]));
+    assert_eq!(*lab.log(id(1)).voters(), voters(&[1, 2, 3]));
+}
+
+/// The record of the initial voters ends at the base too, but it has no state for node 3.
+#[test]
+pub fn a_compacted_log_without_a_snapshot_takes_one_at_its_base() {
+    let mut lab = two_without_snapshots();
+    for node in [1, 2].map(id) {
+        lab.crash(node);
+        lab.start(node);
+        lab.net.submit(node, Command::Compact { upto: Index(5), parts: vec!["state".into()] });
+    }
+
+    lab.start(id(3));
+    lab.elect();
+    lab.pass(4 * ELECTION);
+    assert_eq!(lab.state(id(3)), ["state", "kept"]);
+}
+
+/// Node 1 is a voter, and node 4 joins.
+#[test]
+pub fn the_checkpoint_of_a_compacted_log_without_chunks_keeps_its_base() {
+    let only_voters = |last| Some(Snapshot::new(last, snapshot(last).epoch, Vec::new()));
+    for node in [1, 4].map(id) {
+        for stored in [None, only_voters(LogId::ZERO), only_voters(at(5))] {
+            let image = compacted(stored);
+            let empty = Config { joins: node == id(4), ..Config::new(node, voters(&[1, 2, 3])) };
+            let config = Config { applied: Index(5), ..empty.clone() };
+            let log = Log::recover(config.clone(), image.clone(), 1, Time::ZERO).expect("a valid image");
+
+            let mut replayed = Image::default();
+            log.checkpoint(&mut |record| Log::absorb(&mut replayed, record).expect("records that fit"));
+            assert_eq!(replayed.base, image.base);
+            assert_eq!(replayed.entries, image.entries);
+
+            let restarted = Log::recover(config, replayed.clone(), 1, Time::ZERO).expect("a valid image");
+            assert_eq!(restarted.status(), log.status());
+            assert!(Log::recover(empty, replayed, 1, Time::ZERO).is_err(), "it starts without the state");
+        }
+    }
 }
 
 /// Node 3 knows only node 2, and the last entry is of a ballot of node 2 in an earlier cluster.
