@@ -3,7 +3,8 @@
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 use quorate_raft::{
-    Durable, Effect, Entry, Image, Index, Lab, LogId, Payload, RecoverError, Snapshot, Stepper, Term, Time,
+    Durable, Effect, Entry, Image, Index, Lab, LogId, Payload, Record, RecoverError, Snapshot, Stepper, Term,
+    Time,
     node::{Builder, Command, Event, RaftNode},
 };
 
@@ -56,6 +57,41 @@ pub(crate) fn a_snapshot_that_does_not_fit_the_log_is_rejected() {
 fn an_application_that_has_applied_the_base_needs_no_snapshot() {
     let builder = builder(A).configure(|config| config.applied = Index(5));
     assert_eq!(builder.start(image(None), 1, Time::ZERO).unwrap().status().delivered, Index(5));
+}
+
+#[test]
+pub(crate) fn the_checkpoint_of_a_compacted_log_without_a_snapshot_keeps_its_base() {
+    let applied = builder(A).configure(|config| config.applied = Index(5));
+    for entries in [0, 5] {
+        let mut image = Image { committed: Index(5), ..image(None) };
+        image.entries.truncate(entries);
+        let started = applied.clone().start(image.clone(), 1, Time::ZERO).unwrap();
+
+        let mut replayed = Image::default();
+        started.checkpoint(&mut |record| RaftNode::absorb(&mut replayed, record).unwrap());
+        assert_eq!(replayed, image);
+    }
+}
+
+/// Anywhere else, the record would discard entries or a snapshot without a state that replaces them.
+#[test]
+pub(crate) fn a_snapshot_without_chunks_can_only_begin_a_log() {
+    let record = |base, keep| Record::Snapshot { last: id(2, 20), parts: 0, base, keep };
+    let only_base = |base| Record::Snapshot { last: base, parts: 0, base, keep: false };
+    let with_entries = Image { base: LogId::ZERO, ..image(None) };
+    let mut with_snapshot = image(Some(id(2, 5)));
+    with_snapshot.entries.clear();
+
+    for (mut image, record) in [
+        (with_entries, only_base(id(2, 20))),
+        (with_snapshot, only_base(id(2, 20))),
+        (Image::default(), record(id(2, 20), true)),
+        (Image::default(), record(id(2, 19), false)),
+        (Image::default(), only_base(id(2, 0))),
+        (Image::default(), only_base(id(2, u64::MAX))),
+    ] {
+        assert!(RaftNode::absorb(&mut image, record.clone()).is_err(), "{record:?} has led to {image:?}");
+    }
 }
 
 /// The first node is then started with the wrong list, which the membership in its snapshot overrides.
