@@ -1,9 +1,13 @@
 //! Elections and restarts keep the cluster responsive.
 
 use core::time::Duration;
+use std::hash::{DefaultHasher, Hasher};
 
-use quorate_machine::{Durable, NodeId};
-use quorate_paxos::log::{Body, Command, Config, Event, Log, Message, Role};
+use quorate_machine::{Durable, Machine, NodeId};
+use quorate_paxos::{
+    log::{Body, Command, Config, Event, Index, Log, Message, Role},
+    synod::Ballot,
+};
 
 use super::{
     lab::{ELECTION, Lab, id, others, voters},
@@ -214,4 +218,40 @@ pub fn a_proposal_ends_in_time_although_a_later_one_gets_a_lower_index() {
 
     assert_eq!(lab.applied(leader), ["e", "f"]);
     assert_eq!(tags.map(|tag| outcome(&lab, former, tag)), [Some("unknown"); 4]);
+}
+
+/// A leader that has stepped down still responds to a forwarded batch, with its new ballot and epoch.
+#[test]
+pub fn the_duplicate_of_a_response_to_a_forwarded_batch_changes_nothing() {
+    for epoch in [Index::ZERO, Index(9)] {
+        let mut lab = Lab::new(3);
+        let leader = lab.elect();
+        let [follower, next_leader] = others(leader);
+        lab.pass(ELECTION);
+
+        lab.allow(|_, _, body| !matches!(body, Body::Forwarded { .. }));
+        lab.propose(follower, "a");
+        let mut response = lab.intercept(leader.0, follower.0, |body| matches!(body, Body::Forwarded { .. }));
+        response.ballot = Ballot { round: response.ballot.round + 1, node: next_leader };
+        response.epoch = epoch;
+        lab.pass(ELECTION);
+        assert_eq!(lab.status(follower).outstanding, 1);
+
+        lab.net.send(leader, follower, response.clone());
+        lab.pass(Duration::ZERO);
+        assert_eq!(lab.status(follower).outstanding, 0);
+        let before = digest(lab.log(follower));
+
+        lab.allow(|_, _, _| false);
+        lab.net.send(leader, follower, response);
+        lab.pass(Duration::ZERO);
+        assert_eq!(digest(lab.log(follower)), before, "epoch {epoch}");
+        assert_eq!(lab.net.lost(), [], "epoch {epoch}");
+    }
+}
+
+fn digest(log: &Log) -> u64 {
+    let mut hasher = DefaultHasher::new();
+    log.digest(&mut hasher);
+    hasher.finish()
 }
