@@ -226,3 +226,25 @@ pub(crate) fn hundreds_of_gaps_are_filled_in_one_round_trip() {
     lab.deliver(has_keys);
     assert_eq!(lab.status(2).keys, 400);
 }
+
+/// Node 4 reaches only node 2. By the time the push is on the disk of node 2, it knows that node 3 has the write.
+#[test]
+pub(crate) fn a_node_relays_a_push_that_only_one_of_its_peers_lacks() {
+    let mut lab = Lab::new(4);
+    lab.delay_disk(2, Duration::MAX);
+    lab.put(1, "key", "value", &nobody());
+    for _ in 0..5 {
+        lab.deliver_among(&[1, 2, 3]);
+        lab.work(INTERVAL);
+    }
+    lab.flight.clear();
+    lab.delay_disk(2, Duration::ZERO);
+
+    for _ in 0..5 {
+        lab.work(INTERVAL);
+        lab.deliver(|envelope| {
+            matches!((envelope.from, envelope.to), (2, 4) | (4, 2)) && !is_transfer_request(envelope)
+        });
+    }
+    assert_eq!(lab.values(4, "key"), ["value"]);
+}
