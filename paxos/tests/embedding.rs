@@ -8,7 +8,7 @@ use std::rc::Rc;
 use bytes::Bytes;
 use quorate_paxos::{
     Durable, Lab, NodeId, Stepper, Time, Voters,
-    log::{Body, Command, Config, ConfigError, Event, Image, Index, Log, Progress, Role},
+    log::{Body, Command, Config, ConfigError, Entry, Event, Image, Index, Log, Payload, Progress, Role},
     registers,
     synod::Ballot,
 };
@@ -170,4 +170,17 @@ fn polling_at_the_last_instant_ends() {
     node.submit(Time::ZERO, Command::Read);
     let effects = core::iter::from_fn(|| node.poll(Time::MAX));
     assert!((1..100).contains(&effects.take(100).count()));
+}
+
+#[test]
+fn joint_voters_with_the_largest_ids_fit_the_size_bound_of_their_entry() {
+    for count in [1, 5, Voters::MAX as u64] {
+        let ids: Vec<_> = (0..count).map(|nth| NodeId(u64::MAX - nth)).collect();
+        let voters = Voters::joint(ids.clone(), ids).unwrap();
+        let ballot = Ballot { round: u64::MAX, node: NodeId(u64::MAX) };
+        let entry = Entry { ballot, payload: Payload::Voters(voters.into()) };
+
+        let encoded = postcard::to_allocvec(&entry).unwrap().len();
+        assert!(encoded <= entry.bytes_bound(), "{count} voters take {encoded} bytes");
+    }
 }

@@ -1,7 +1,7 @@
 //! The commands and events that `RaftNode` adds to those of `Raft`.
 #![allow(clippy::panic, clippy::unwrap_used, reason = "a test fails by panicking")]
 
-use std::time::Duration;
+use std::{cell::Cell, rc::Rc, time::Duration};
 
 use quorate_raft::{
     Body, Bytes, Effect, Image, Index, Lab, Members, MembersError, NodeId, QuorumError, Refusal, Role,
@@ -386,4 +386,31 @@ pub(crate) fn a_change_does_not_undo_one_that_its_node_has_not_seen() {
 fn an_effect_has_at_most_128_bytes() {
     let bytes = size_of::<quorate_machine::EffectOf<RaftNode>>();
     assert!(bytes <= 128, "it has {bytes}");
+}
+
+/// The leader appends its own batch, and the followers forward theirs.
+#[test]
+fn a_full_batch_fits_into_the_largest_message() {
+    const MESSAGE_BYTES_MAX: usize = 1_400;
+
+    let mut lab = cluster(|builder| builder.max_message_bytes(MESSAGE_BYTES_MAX));
+    let largest = Rc::new(Cell::new(0));
+    let observed = Rc::clone(&largest);
+    lab.lose(move |_, _, message| {
+        observed.set(observed.get().max(message.bytes_bound()));
+        false
+    });
+
+    for id in [A, B, C] {
+        for _ in 0..60 {
+            lab.submit(id, Command::Propose(vec![7; 10].into()));
+        }
+    }
+    lab.run(SECOND);
+
+    let events = lab.take_events();
+    let proposed = events.iter().filter(|(_, event)| matches!(event, Event::Proposed { .. }));
+    assert_eq!(proposed.count(), 180);
+    assert!(largest.get() > MESSAGE_BYTES_MAX - 100, "no batch is full");
+    assert!(largest.get() <= MESSAGE_BYTES_MAX, "a message may take {} bytes", largest.get());
 }
