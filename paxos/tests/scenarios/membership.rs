@@ -424,3 +424,24 @@ fn pass_until(lab: &mut Lab, is_reached: impl Fn(&Lab) -> bool) {
     }
     panic!("the condition does not hold within ten seconds");
 }
+
+/// Otherwise a duplicate of that accept would. Nodes 8 and 9 are down, so each change waits for an election timeout.
+#[test]
+pub fn the_accept_that_ends_the_wait_of_one_change_probes_for_the_next() {
+    let mut lab = Lab::new(3);
+    let [follower, _] = others(lab.elect());
+    lab.pass(ELECTION);
+    lab.change_when_ready(follower, &[1, 2, 3, 8]);
+    lab.pass(ELECTION / 100);
+    lab.change_when_ready(follower, &[1, 2, 3, 9]);
+
+    // The follower forwards the first change when its wait has ended.
+    lab.allow(|_, to, body| to != 9 && !matches!(body, Body::Forward { .. }));
+    let end = lab.net.now() + 4 * ELECTION;
+    let mut lost = Vec::new();
+    while lost.is_empty() {
+        lab.net.next_step(end).expect("the first change becomes ready");
+        lost = lab.net.lost();
+    }
+    assert!(lost.iter().any(|(_, to, _)| *to == id(9)), "{lost:?}");
+}
