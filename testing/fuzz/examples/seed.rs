@@ -1,4 +1,4 @@
-//! Writes initial inputs into `corpus/`: the output of correct nodes, clients and generators.
+//! Writes initial inputs into `work/`: the output of correct nodes, clients and generators.
 //!
 //! Each function encodes inputs for one target. The target's function in `src/` defines that format,
 //! including the numbers that select a model or a type.
@@ -60,7 +60,7 @@ fn main() -> std::io::Result<()> {
 
 fn save(target: &str, inputs: impl IntoIterator<Item = Vec<u8>>) -> std::io::Result<()> {
     let inputs: Vec<_> = inputs.into_iter().collect();
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("corpus").join(target);
+    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("work").join(target);
     fs::create_dir_all(&folder)?;
     for (nth, input) in inputs.iter().enumerate() {
         fs::write(folder.join(format!("seed-{nth}")), input)?;

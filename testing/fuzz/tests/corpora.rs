@@ -6,20 +6,47 @@ use quorate_fuzz::{hashring, history, kv, phi, raft, sim, vclock, wire};
 use quorate_machine::Rng;
 use quorate_sim::depth;
 
-/// Runs `target` on every file in `corpus/<target>`, and names all files that fail.
+struct Input {
+    /// Its file, with the line if the file is packed.
+    name: String,
+    bytes: Vec<u8>,
+}
+
+/// The lines of `corpus/<target>.hex`, and the files in `corpus/<target>` if that directory exists.
+fn inputs(corpus: &str) -> Vec<Input> {
+    let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("corpus").join(corpus);
+    let mut inputs = Vec::new();
+
+    let packed =
+        fs::read_to_string(directory.with_extension("hex")).expect("each target has a packed corpus");
+    for (index, line) in packed.lines().enumerate() {
+        let name = format!("corpus/{corpus}.hex:{}", index + 1);
+        let Some(bytes) = from_hex(line) else { panic!("{name} is not hexadecimal") };
+        inputs.push(Input { name, bytes });
+    }
+
+    if directory.exists() {
+        for entry in fs::read_dir(&directory).expect("the corpus is a directory") {
+            let path = entry.expect("the directory can be read").path();
+            let bytes = fs::read(&path).expect("an input can be read");
+            inputs.push(Input { name: path.display().to_string(), bytes });
+        }
+    }
+    inputs
+}
+
+fn from_hex(line: &str) -> Option<Vec<u8>> {
+    let byte_at = |start| u8::from_str_radix(line.get(start..start + 2)?, 16).ok();
+    (0..line.len()).step_by(2).map(byte_at).collect()
+}
+
+/// Runs `target` on every input of its corpus, and names all inputs that fail.
 fn replay(corpus: &str, target: fn(&[u8])) {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("corpus").join(corpus);
-    let entries = fs::read_dir(&folder).expect("the corpus is a folder");
-    let mut inputs: Vec<_> = entries.map(|entry| entry.expect("the folder can be read").path()).collect();
-    inputs.sort();
-    assert!(!inputs.is_empty(), "{} is empty", folder.display());
+    let inputs = inputs(corpus);
+    assert!(!inputs.is_empty(), "the corpus of {corpus} is empty");
 
-    let fails = |input: &&std::path::PathBuf| {
-        let bytes = fs::read(input).expect("an input can be read");
-        panic::catch_unwind(|| target(&bytes)).is_err()
-    };
-
-    let failed: Vec<_> = inputs.iter().filter(fails).collect();
+    let fails = |input: &&Input| panic::catch_unwind(|| target(&input.bytes)).is_err();
+    let failed: Vec<_> = inputs.iter().filter(fails).map(|input| &input.name).collect();
     assert!(failed.is_empty(), "of {} inputs, these fail: {failed:#?}", inputs.len());
 }
 
