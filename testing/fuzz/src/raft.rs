@@ -1,7 +1,6 @@
 //! Fuzzes a Raft node with arbitrary messages, and its recovery with arbitrary log records.
 
-use core::{hash::Hasher as _, time::Duration};
-use std::{collections::BTreeSet, hash::DefaultHasher};
+use core::time::Duration;
 
 use bytes::Bytes;
 use quorate_machine::{
@@ -9,10 +8,17 @@ use quorate_machine::{
 };
 use quorate_quorum::Voters;
 use quorate_raft::{Command, Config, Event, Image, Index, Message, Raft, Record};
-use serde::{Deserialize, Serialize, de::DeserializeOwned};
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    encoding::{check_encoding, values},
+    node::{Node, Protocol, START, fold_of_checkpoint},
+};
 
 /// The node under test.
 pub const ID: NodeId = NodeId(1);
+/// Its seed at every start.
+const SEED: u64 = 7;
 
 /// An input, with the time since the last one.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -89,203 +95,116 @@ pub fn machine(data: &[u8]) {
     for turn in values::<Turn>(rest) {
         harness.play(turn);
     }
-    harness.check_checkpoint();
-}
-
-/// The values in `bytes`. Invalid ones are skipped byte by byte.
-fn values<T: DeserializeOwned>(mut bytes: &[u8]) -> impl Iterator<Item = T> {
-    core::iter::from_fn(move || {
-        while !bytes.is_empty() {
-            if let Ok((value, rest)) = postcard::take_from_bytes(bytes) {
-                bytes = rest;
-                return Some(value);
-            }
-            bytes = &bytes[1..];
-        }
-        None
-    })
+    harness.node.check_checkpoint();
 }
 
 struct Harness {
-    config: Config,
-    raft: Raft,
-    out: OutboxOf<Raft>,
-    /// The time on the node's clock, and the latest time that it has shown.
+    node: Node<Checks>,
+    /// The time on the node's clock.
     now: Time,
-    latest: Time,
-    /// The image from which this instance started, and the records issued since.
-    base: Image,
-    issued: Vec<(Option<Ticket>, Record)>,
-    acknowledged: usize,
-    submitted: u64,
-    unanswered: BTreeSet<Tag>,
-    delivered: Index,
-    committed: Index,
-    /// The limit for the size of sent messages, from the largest one received: received entries may be sent
-    /// again.
-    received_max: usize,
 }
 
 impl Harness {
     fn new(config: Config) -> Self {
-        let now = Time::from_nanos(1 << 50);
-        let raft = recover(&config, &Image::default(), now);
-        Self {
-            raft,
-            config,
-            out: OutboxOf::<Raft>::new(),
-            now,
-            latest: now,
-            base: Image::default(),
-            issued: Vec::new(),
-            acknowledged: 0,
-            submitted: 0,
-            unanswered: BTreeSet::new(),
-            delivered: Index::ZERO,
-            committed: Index::ZERO,
-            received_max: 0,
-        }
+        let checks =
+            Checks { config, delivered: Index::ZERO, committed: Index::ZERO, received_max: 0, effects: 0 };
+        Self { node: Node::new(ID, checks, SEED, START), now: START }
     }
 
     fn play(&mut self, Turn { after_us, happening }: Turn) {
-        let nanos = self.now.as_nanos().saturating_add_signed(i64::from(after_us) * 1_000);
-        self.set_clock(Time::from_nanos(nanos));
+        self.now = Time::from_nanos(self.now.as_nanos().saturating_add_signed(i64::from(after_us) * 1_000));
         match happening {
             Happening::Receive { from, message } => {
-                check_encoding(&message, message.bytes_bound());
-                self.received_max = self.received_max.max(message.bytes_bound());
                 // The driver authenticates senders, so a machine never receives messages from itself.
                 if NodeId(u64::from(from)) != ID {
-                    self.step(Input::Receive { from: NodeId(u64::from(from)), message });
+                    self.node.receive(self.now, NodeId(u64::from(from)), message);
                 }
             }
-            Happening::Wake => self.wake(),
+            Happening::Wake => self.node.wake(self.now),
             Happening::WakeWhenDue => {
-                let due = self.raft.deadline().filter(|due| due.since(self.now) < Duration::from_secs(3600));
+                let due = self.node.deadline().filter(|due| due.since(self.now) < Duration::from_secs(3600));
                 if let Some(due) = due {
-                    self.set_clock(due.max(self.now));
-                    self.wake();
+                    self.now = self.now.max(due);
+                    self.node.wake(self.now);
                 }
             }
-            Happening::Persisted(ticket) => self.acknowledge(Ticket(ticket)),
-            Happening::AllPersisted => self.acknowledge(self.out.issued()),
+            Happening::Persisted(ticket) => self.node.acknowledge(self.now, Ticket(ticket)),
+            Happening::AllPersisted => self.node.acknowledge(self.now, self.node.issued()),
             Happening::Propose(payloads) => match <[Bytes; 1]>::try_from(payloads) {
                 Ok([payload]) => self.submit(Command::Propose(payload)),
                 Err(payloads) => self.submit(Command::ProposeAll(payloads)),
             },
             Happening::Read => self.submit(Command::Read),
             Happening::Compact(upto, parts) => self.submit(Command::Compact { upto, parts }),
-            Happening::Crash(lost) => self.crash(usize::from(lost)),
-        }
-    }
-
-    fn set_clock(&mut self, now: Time) {
-        self.now = now;
-        self.latest = self.latest.max(now);
-    }
-
-    fn wake(&mut self) {
-        let is_early = self.raft.deadline().is_none_or(|due| due > self.latest);
-        let before = digest(&self.raft);
-        let effects = self.step(Input::Wake);
-        let due = self.raft.deadline();
-        assert!(
-            due.is_none_or(|due| due > self.latest),
-            "after a wake at {:?}, the deadline is {due:?}",
-            self.latest
-        );
-
-        if is_early {
-            assert_eq!(effects, 0, "an early wake did something");
-            assert_eq!(digest(&self.raft), before, "an early wake did something");
+            Happening::Crash(lost) => self.node.crash(self.now, usize::from(lost)),
         }
     }
 
     fn submit(&mut self, command: Command) {
-        self.submitted += 1;
-        let tag = Tag(self.submitted);
-        self.unanswered.insert(tag);
-        self.step(Input::Submit { tag, command });
+        let now = self.now;
+        self.node.submit(now, |_, raft, tag, out| raft.step(now, Input::Submit { tag, command }, out));
+    }
+}
+
+struct Checks {
+    config: Config,
+    delivered: Index,
+    committed: Index,
+    /// The limit for the size of sent messages, from the largest one received: received entries may be sent
+    /// again.
+    received_max: usize,
+    /// The number of effects of the current step.
+    effects: usize,
+}
+
+impl Protocol for Checks {
+    type Machine = Raft;
+
+    fn start(&mut self, image: Image, _: u64, now: Time) -> Raft {
+        self.delivered = Index::ZERO;
+        self.committed = Index::ZERO;
+        Raft::recover(self.config.clone(), image, SEED, now).expect("an image of its own records")
     }
 
-    fn acknowledge(&mut self, upto: Ticket) {
-        if self.out.has_issued(upto) {
-            let covered =
-                |(ticket, _): &(Option<Ticket>, Record)| ticket.is_some_and(|ticket| ticket <= upto);
-            let count = self.issued.iter().rposition(covered).map_or(0, |last| last + 1);
-            self.acknowledged = self.acknowledged.max(count);
-        }
-        self.step(Input::Persisted(upto));
+    fn tag_of(event: &Event) -> Option<Tag> {
+        event.tag()
     }
 
-    /// Feeds one input and checks what must hold after it. Returns the number of effects.
-    fn step(&mut self, input: Input<Message, Command>) -> usize {
-        self.raft.step(self.now, input, &mut self.out);
-        let effects: Vec<_> = self.out.drain().collect();
-        assert!(effects.len() <= self.effects_max(), "{} effects in one step", effects.len());
-
-        let records = self.issued.len();
-        for effect in &effects {
-            self.check_effect(effect);
-        }
-
-        self.check_status();
-        if self.issued.len() > records {
-            self.check_checkpoint();
-        }
-        effects.len()
+    fn on_receive(&mut self, message: &Message) {
+        check_encoding(message, message.bytes_bound());
+        self.received_max = self.received_max.max(message.bytes_bound());
     }
 
-    /// Allows for all outcomes and all answers to reads at once, full windows, and a complete snapshot.
-    fn effects_max(&self) -> usize {
-        let Config { outstanding_max, inflight_messages_max, snapshot_parts_max, .. } = &self.config;
-        let peers = self.config.voters.ids().len();
-        2 * outstanding_max + peers * (inflight_messages_max + 8) + *snapshot_parts_max as usize + 16
-    }
-
-    fn check_effect(&mut self, effect: &EffectOf<Raft>) {
+    fn check_effect(&mut self, effect: &EffectOf<Raft>, _: &Image) {
+        self.effects += 1;
         let limit = self.config.batch_bytes_max.max(self.received_max);
         match effect {
             Effect::Send { to, message } => {
-                assert!(*to != ID, "{message:?} for {to}");
                 assert!(self.config.voters.contains(*to), "{message:?} for {to}");
                 check_encoding(message, message.bytes_bound());
                 assert!(message.bytes_bound() <= limit, "{message:?} is over {limit}");
             }
-            Effect::Persist { ticket, record } => {
+            Effect::Persist { record, .. } => {
                 check_encoding(record, record.bytes_bound());
                 assert!(record.bytes_bound() <= limit, "{record:?} is over {limit}");
-                let before = self.issued.iter().rev().find_map(|(ticket, _)| *ticket);
-                assert!(ticket.is_none_or(|ticket| before < Some(ticket)), "{ticket:?} after {before:?}");
-                self.issued.push((*ticket, record.clone()));
             }
-            Effect::Emit(event) => self.check_event(event),
-        }
-    }
-
-    fn check_event(&mut self, event: &Event) {
-        match event {
-            Event::Committed { first, entries } => {
+            Effect::Emit(Event::Committed { first, entries }) => {
                 assert_eq!(*first, self.delivered.next(), "not the next entries");
                 self.delivered = self.delivered.plus(entries.len() as u64);
             }
-            Event::Restore { snapshot } => {
+            Effect::Emit(Event::Restore { snapshot }) => {
                 assert!(snapshot.last.index > self.delivered, "an old snapshot");
                 self.delivered = snapshot.last.index;
             }
-            Event::Proposed { tag, .. }
-            | Event::Readable { tag, .. }
-            | Event::Compacted { tag, .. }
-            | Event::Refused { tag, .. }
-            | Event::Unknown { tag } => {
-                assert!(self.unanswered.remove(tag), "{event:?} answers no outstanding command");
-            }
-            Event::Role { .. } => {}
+            Effect::Emit(_) => {}
         }
     }
 
-    fn check_status(&mut self) {
-        let status = self.raft.status();
+    fn check_state(&mut self, raft: &Raft, _: &Image) {
+        assert!(self.effects <= self.effects_max(), "{} effects in one step", self.effects);
+        self.effects = 0;
+
+        let status = raft.status();
         assert_eq!(status.delivered, self.delivered, "{status:?}");
         assert!(status.delivered <= status.committed, "{status:?}");
         assert!(status.committed <= status.last.index, "{status:?}");
@@ -296,68 +215,16 @@ impl Harness {
 
         self.committed = status.committed;
     }
+}
 
-    fn check_checkpoint(&self) {
-        assert_eq!(
-            fold_of_checkpoint(&self.raft),
-            self.fold(self.issued.len()),
-            "checkpoint and records differ"
-        );
-    }
-
-    /// The image from which this instance started, with the first `records` of its records.
-    fn fold(&self, records: usize) -> Image {
-        let mut image = self.base.clone();
-        for (_, record) in self.issued.iter().take(records) {
-            Raft::absorb(&mut image, record.clone()).expect("its own records fold");
-        }
-        image
-    }
-
-    fn crash(&mut self, lost: usize) {
-        let kept = self.issued.len().saturating_sub(lost).max(self.acknowledged);
-        self.base = self.fold(kept);
-        self.raft = recover(&self.config, &self.base, self.now);
-        assert_eq!(fold_of_checkpoint(&self.raft), self.base, "the recovered node differs from its image");
-
-        self.out = OutboxOf::<Raft>::new();
-        self.latest = self.now;
-        self.issued.clear();
-        self.acknowledged = 0;
-        self.unanswered.clear();
-        self.delivered = Index::ZERO;
-        self.committed = Index::ZERO;
+impl Checks {
+    /// Allows for all outcomes and all answers to reads at once, full windows, and a complete snapshot.
+    fn effects_max(&self) -> usize {
+        let Config { outstanding_max, inflight_messages_max, snapshot_parts_max, .. } = &self.config;
+        let peers = self.config.voters.ids().len();
+        2 * outstanding_max + peers * (inflight_messages_max + 8) + *snapshot_parts_max as usize + 16
     }
 }
-
-fn recover(config: &Config, image: &Image, now: Time) -> Raft {
-    Raft::recover(config.clone(), image.clone(), 7, now).expect("an image of its own records")
-}
-
-fn digest(raft: &Raft) -> u64 {
-    let mut hasher = DefaultHasher::new();
-    raft.digest(&mut hasher);
-    hasher.finish()
-}
-
-fn check_encoding<T: Serialize>(value: &T, bound: usize) {
-    let length = postcard::to_allocvec(value).expect("an encoding has no limit").len();
-    assert!(length <= bound, "{length} bytes, bound by {bound}");
-}
-
-fn fold_of_checkpoint(raft: &Raft) -> Image {
-    let mut image = Image::default();
-    let mut count = 0_u32;
-    raft.checkpoint(&mut |record| {
-        count += 1;
-        assert!(count < CHECKPOINT_RECORDS_MAX, "a checkpoint has no end");
-        Raft::absorb(&mut image, record).expect("its own checkpoint folds");
-    });
-    image
-}
-
-/// More records than an input can contain.
-const CHECKPOINT_RECORDS_MAX: u32 = 1 << 20;
 
 /// Decodes records from arbitrary bytes. They are either rejected or fold to an image. If a node accepts that
 /// image, its checkpoint equals the image, and it can be woken.
@@ -374,13 +241,12 @@ pub fn records(data: &[u8]) {
         }
     }
 
-    let now = Time::from_nanos(1 << 50);
-    let Ok(mut raft) = Raft::recover(config(*choice, ID), image.clone(), 7, now) else { return };
+    let Ok(mut raft) = Raft::recover(config(*choice, ID), image.clone(), SEED, START) else { return };
     assert_eq!(fold_of_checkpoint(&raft), image, "the recovered node differs from its image");
 
     let mut out = OutboxOf::<Raft>::new();
     for _ in 0..8 {
-        let due = raft.deadline().unwrap_or(now);
+        let due = raft.deadline().unwrap_or(START);
         raft.step(due, Input::Wake, &mut out);
         for effect in out.drain() {
             if let Effect::Persist { record, .. } = effect {

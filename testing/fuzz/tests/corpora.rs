@@ -2,7 +2,7 @@
 
 use std::{fs, panic, path::Path};
 
-use quorate_fuzz::{hashring, history, kv, phi, raft, sim, vclock, wire};
+use quorate_fuzz::{gossip, hashring, history, kv, paxos, phi, raft, replication, sim, txn, vclock, wire};
 use quorate_machine::Rng;
 use quorate_sim::depth;
 
@@ -64,6 +64,10 @@ replayed! {
     wire_journal: wire::journal,
     raft_machine: raft::machine,
     raft_records: raft::records,
+    gossip_cluster: gossip::cluster,
+    paxos_log: paxos::log,
+    txn_commit: txn::commit,
+    replication_store: replication::store,
     kv_requests: kv::requests,
     kv_batches: kv::batches,
     sim_plan: sim::plan,

@@ -3,6 +3,8 @@
 //! Each function encodes inputs for one target. The target's function in `src/` defines that format,
 //! including the numbers that select a model or a type.
 
+mod clusters;
+
 use std::{collections::BTreeMap, fs, ops::Range, path::Path, time::Duration};
 
 use bytes::Bytes;
@@ -42,6 +44,11 @@ fn main() -> std::io::Result<()> {
     let runs: Vec<RaftRun> = (0..24).map(run_raft_cluster).collect();
     save("raft_machine", runs.iter().map(|run| encoded(run.config_choice, &run.turns)))?;
     save("raft_records", runs.iter().map(|run| encoded(run.config_choice, &run.records)))?;
+
+    save("gossip_cluster", clusters::gossip())?;
+    save("paxos_log", clusters::paxos())?;
+    save("txn_commit", clusters::commit())?;
+    save("replication_store", clusters::store())?;
 
     save("kv_requests", requests())?;
     save("kv_batches", batches())?;

@@ -1,0 +1,4 @@
+//! `replication_store` for libFuzzer: see the README.
+#![no_main]
+
+libfuzzer_sys::fuzz_target!(|data: &[u8]| quorate_fuzz::replication::store(data));

@@ -1,0 +1,168 @@
+//! Fuzzes a cluster of the Paxos log.
+
+use core::time::Duration;
+
+use quorate_machine::{Durable as _, Effect, EffectOf, Input, Machine as _, NodeId, OutboxOf, Tag, Time};
+use quorate_paxos::log::{Body, Command, Config, Event, Image, Index, Log, Message};
+use quorate_quorum::Voters;
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    cluster::{self, Choice, Member, contains, payload},
+    encoding::check_encoding,
+    node::Protocol,
+};
+
+/// Runs the script of a [`crate::cluster`], and also checks that:
+///
+/// - entries are delivered in order and only when they are durable, and the committed index never decreases;
+/// - a promise is durable before it is sent;
+/// - messages, records and outstanding commands stay within their limits.
+pub fn log(data: &[u8]) {
+    cluster::run::<Caller>(data);
+}
+
+/// A command.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub enum Action {
+    /// Proposes an entry of this length.
+    Propose(u8),
+    /// Proposes this many short entries.
+    ProposeAll(u8),
+    /// Asks for a read.
+    Read,
+    /// Takes a snapshot.
+    Compact {
+        /// How many of the delivered entries it lacks.
+        behind: u8,
+        /// The number of its chunks.
+        chunks: u8,
+    },
+    /// Changes the voters to this set of nodes, when they are ready.
+    ChangeVotersWhenReady(u8),
+    /// Changes the voters to this set of nodes immediately.
+    ChangeVoters(u8),
+}
+
+struct Caller {
+    config: Config,
+    /// Whether the application's state survives a crash, so that it starts the node with `Config::applied`.
+    is_persistent: bool,
+    delivered: Index,
+    committed: Index,
+    /// The size of the largest message received, whose entries may be stored and sent again.
+    received_max: usize,
+}
+
+/// The nodes in this set, or the first node if it is empty.
+fn voters(set: u8) -> Voters {
+    let ids = (1..=8).map(NodeId).filter(|id| contains(set.max(1), *id));
+    Voters::majority(ids).expect("the ids differ")
+}
+
+impl Member for Caller {
+    type Action = Action;
+
+    fn new(id: NodeId, choice: Choice) -> Self {
+        // The other nodes join.
+        let initial = choice.ids().take(choice.pick(2, [5, 2]));
+        let voters = Voters::majority(initial).expect("the ids differ");
+        let config = Config {
+            joins: !voters.contains(id),
+            outcome_timeout: Duration::from_secs(1),
+            proposal_bytes_max: 64,
+            batch_bytes_max: choice.pick(3, [4_096, 400]),
+            batch_entries_max: choice.pick(3, [64, 3]),
+            inflight_bytes_max: choice.pick(4, [100_000, 100]),
+            log_bytes_max: choice.pick(5, [4_000, 500]),
+            outstanding_max: 8,
+            snapshot_part_bytes_max: 24,
+            snapshot_parts_max: 16,
+            log_keep_entries: choice.pick(6, [0, 5]),
+            ..Config::new(id, voters)
+        };
+
+        let is_persistent = choice.pick(7, [false, true]);
+        Self { config, is_persistent, delivered: Index::ZERO, committed: Index::ZERO, received_max: 0 }
+    }
+
+    fn submit(&mut self, log: &mut Log, now: Time, tag: Tag, action: Action, out: &mut OutboxOf<Log>) {
+        let command = match action {
+            Action::Propose(length) => Command::Propose(payload(length)),
+            Action::ProposeAll(count) => Command::ProposeAll(vec![payload(1_u8); count.into()]),
+            Action::Read => Command::Read,
+            Action::Compact { behind, chunks } => {
+                let upto = Index(self.delivered.0.saturating_sub(behind.into()));
+                Command::Compact { upto, parts: vec![payload(20_u8); chunks.into()] }
+            }
+            Action::ChangeVotersWhenReady(set) => {
+                if let Err((command, refusal)) = log.change_voters_when_ready(now, tag, voters(set)) {
+                    out.emit(Event::Refused { tag, command, refusal });
+                }
+                return;
+            }
+            #[expect(deprecated, reason = "the released command must keep working")]
+            Action::ChangeVoters(set) => Command::ChangeVoters(voters(set)),
+        };
+        log.step(now, Input::Submit { tag, command }, out);
+    }
+}
+
+impl Protocol for Caller {
+    type Machine = Log;
+
+    fn start(&mut self, image: Image, seed: u64, now: Time) -> Log {
+        if !self.is_persistent {
+            self.delivered = Index::ZERO;
+        }
+        self.committed = Index::ZERO;
+
+        let config = Config { applied: self.delivered, ..self.config.clone() };
+        Log::recover(config, image, seed, now).expect("an image of its own records")
+    }
+
+    fn tag_of(event: &Event) -> Option<Tag> {
+        event.tag()
+    }
+
+    fn on_receive(&mut self, message: &Message) {
+        check_encoding(message, message.bytes_bound());
+        self.received_max = self.received_max.max(message.bytes_bound());
+    }
+
+    fn check_effect(&mut self, effect: &EffectOf<Log>, durable: &Image) {
+        let limit = self.config.batch_bytes_max.max(self.received_max);
+        match effect {
+            Effect::Send { message, .. } => {
+                check_encoding(message, message.bytes_bound());
+                assert!(message.bytes_bound() <= limit, "{message:?} is over {limit}");
+                if matches!(message.body, Body::Promised { .. }) {
+                    assert!(message.ballot <= durable.promised, "{message:?} is not durable");
+                }
+            }
+            Effect::Persist { record, .. } => {
+                check_encoding(record, record.bytes_bound());
+                assert!(record.bytes_bound() <= limit, "{record:?} is over {limit}");
+            }
+            Effect::Emit(Event::Committed { first, entries }) => {
+                assert_eq!(*first, self.delivered.next(), "not the next entries");
+                self.delivered = self.delivered.plus(entries.len() as u64);
+            }
+            Effect::Emit(Event::Restore { snapshot }) => {
+                assert!(snapshot.last.index > self.delivered, "an old snapshot");
+                self.delivered = snapshot.last.index;
+            }
+            Effect::Emit(_) => {}
+        }
+    }
+
+    fn check_state(&mut self, log: &Log, durable: &Image) {
+        let status = log.status();
+        assert_eq!(status.delivered, self.delivered, "{status:?}");
+        assert!(status.delivered <= durable.last(), "{status:?} with a durable log up to {}", durable.last());
+        assert!(status.committed >= self.committed, "{status:?} after {:?}", self.committed);
+        assert!(status.outstanding <= self.config.outstanding_max, "{status:?}");
+
+        self.committed = status.committed;
+    }
+}
