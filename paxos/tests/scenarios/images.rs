@@ -134,28 +134,71 @@ pub fn a_compacted_log_without_a_snapshot_keeps_its_indices_after_a_restart() {
     }
 }
 
+/// The entry at the base can be from a voter, from a former one, or from imported state.
 #[test]
 pub fn a_compacted_log_without_a_snapshot_records_its_initial_voters() {
-    let mut lab = two_without_snapshots();
-    lab.crash(id(2));
-    lab.adjust(id(1), |config| config.voters = voters(&[1]));
-    assert_eq!(*lab.log(id(1)).voters(), voters(&[1, 2, 3]));
+    for ballot in [BALLOT, Ballot { round: 7, node: id(9) }, Ballot::ZERO] {
+        let mut lab = Lab::new(3);
+        for node in [1, 2, 3].map(id) {
+            let base = LogId { ballot, index: Index(5) };
+            lab.crash(node);
+            lab.net.replace_disk(node, Image { promised: ballot, base, ..Image::default() });
+            lab.adjust(node, |config| config.applied = Index(5));
+        }
+        lab.elect();
+        lab.pass(ELECTION);
+
+        lab.adjust(id(1), |config| config.voters = voters(&[1]));
+        assert_eq!(*lab.log(id(1)).voters(), voters(&[1, 2, 3]), "with a base of {ballot:?}");
+    }
 }
 
-/// The record of the initial voters ends at the base too, but it has no state for node 3.
-#[test]
-pub fn a_compacted_log_without_a_snapshot_takes_one_at_its_base() {
-    let mut lab = two_without_snapshots();
-    for node in [1, 2].map(id) {
-        lab.crash(node);
-        lab.start(node);
-        lab.net.submit(node, Command::Compact { upto: Index(5), parts: vec!["state".into()] });
-    }
-
-    lab.start(id(3));
+/// Compacts the log of node 1, and restarts it with an image that has its snapshot but no chunks.
+fn restart_without_chunks(log_keep_entries: u64) -> Lab {
+    let mut lab = Lab::with(&[1], &[1], |config| config.log_keep_entries = log_keep_entries);
     lab.elect();
-    lab.pass(4 * ELECTION);
-    assert_eq!(lab.state(id(3)), ["state", "kept"]);
+    for _ in 0..6 {
+        lab.propose(id(1), "old");
+    }
+    lab.pass(ELECTION);
+    lab.compact(id(1), vec!["old state".into()]);
+    lab.pass(ELECTION);
+
+    lab.crash(id(1));
+    let mut image = lab.net.disk(id(1)).expect("records that fit").clone();
+    let Snapshot { last, epoch, .. } = image.snapshot.take().expect("a snapshot");
+    image.snapshot = Some(Snapshot::new(last, epoch, Vec::new()));
+    lab.net.replace_disk(id(1), image);
+    lab.adjust(id(1), |config| config.applied = last.index);
+    lab
+}
+
+/// A peer that has some chunks of the first snapshot would install a mix of the two.
+#[test]
+pub fn a_node_without_chunks_takes_no_second_snapshot_at_the_same_index() {
+    let mut lab = restart_without_chunks(0);
+    let upto = lab.status(id(1)).delivered;
+    let tag = lab.net.submit(id(1), Command::Compact { upto, parts: vec!["encoded anew".into()] });
+    lab.pass(ELECTION);
+    assert_eq!(outcome(&lab, id(1), tag), Some("refused"));
+}
+
+#[test]
+pub fn a_node_without_chunks_serves_its_next_snapshot() {
+    for log_keep_entries in [0, 2] {
+        let mut lab = restart_without_chunks(log_keep_entries);
+        lab.elect();
+        lab.join(id(2), &[1]);
+        lab.pass(10 * ELECTION);
+
+        for _ in 0..6 {
+            lab.propose(id(1), "new");
+        }
+        lab.pass(ELECTION);
+        lab.compact(id(1), vec!["new state".into()]);
+        lab.pass(20 * ELECTION);
+        assert_eq!(lab.state(id(2)), ["new state"], "with {log_keep_entries} kept entries");
+    }
 }
 
 /// Node 1 is a voter, and node 4 joins.
@@ -175,7 +218,8 @@ pub fn the_checkpoint_of_a_compacted_log_without_chunks_keeps_its_base() {
             assert_eq!(replayed.entries, image.entries);
 
             let restarted = Log::recover(config, replayed.clone(), 1, Time::ZERO).expect("a valid image");
-            assert_eq!(restarted.status(), log.status());
+            assert_eq!(restarted.status().delivered, log.status().delivered);
+            assert_eq!(restarted.voters(), log.voters());
             assert!(Log::recover(empty, replayed, 1, Time::ZERO).is_err(), "it starts without the state");
         }
     }

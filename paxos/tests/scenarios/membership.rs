@@ -3,7 +3,7 @@
 use core::{cell::Cell, time::Duration};
 use std::rc::Rc;
 
-use quorate_machine::NodeId;
+use quorate_machine::{NodeId, Rng};
 use quorate_paxos::log::{Body, Command, Event, Index, Refusal};
 
 use super::{
@@ -425,23 +425,28 @@ fn pass_until(lab: &mut Lab, is_reached: impl Fn(&Lab) -> bool) {
     panic!("the condition does not hold within ten seconds");
 }
 
-/// Otherwise a duplicate of that accept would. Nodes 8 and 9 are down, so each change waits for an election timeout.
+/// `Busy` would invite a retry, which would revert the first change. Node 8 is down, so that one waits for an election timeout.
 #[test]
-pub fn the_accept_that_ends_the_wait_of_one_change_probes_for_the_next() {
-    let mut lab = Lab::new(3);
-    let [follower, _] = others(lab.elect());
-    lab.pass(ELECTION);
-    lab.change_when_ready(follower, &[1, 2, 3, 8]);
-    lab.pass(ELECTION / 100);
-    lab.change_when_ready(follower, &[1, 2, 3, 9]);
+pub fn a_change_that_waits_behind_another_on_a_follower_ends_as_outdated() {
+    for seed in 0..20 {
+        let mut lab = Lab::new(3);
+        let mut rng = Rng::new(seed);
+        lab.net.delay(move |_, _, _| Duration::from_micros(200 + rng.below(3_000)));
+        let [follower, _] = others(lab.elect());
+        for node in [1, 2, 3].map(id) {
+            lab.net.delay_disk(node, Duration::from_millis(seed % 3));
+        }
+        lab.pass(ELECTION);
 
-    // The follower forwards the first change when its wait has ended.
-    lab.allow(|_, to, body| to != 9 && !matches!(body, Body::Forward { .. }));
-    let end = lab.net.now() + 4 * ELECTION;
-    let mut lost = Vec::new();
-    while lost.is_empty() {
-        lab.net.next_step(end).expect("the first change becomes ready");
-        lost = lab.net.lost();
+        lab.change_when_ready(follower, &[1, 2, 3, 8]);
+        lab.pass(ELECTION / 100);
+        let second = lab.change_when_ready(follower, &[1, 2, 3]);
+        lab.pass(6 * ELECTION);
+
+        let end = lab.events(follower).iter().find(|event| event.tag() == Some(second));
+        assert!(
+            matches!(end, Some(Event::Refused { refusal: Refusal::Outdated, .. })),
+            "seed {seed}: {end:?}"
+        );
     }
-    assert!(lost.iter().any(|(_, to, _)| *to == id(9)), "{lost:?}");
 }
