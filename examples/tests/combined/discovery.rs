@@ -51,6 +51,18 @@ impl Cluster {
         self.discoveries.remove(&id);
     }
 
+    fn crash_while_joining(&mut self, id: NodeId) {
+        self.lab.lose(move |_, to, message| to == id && matches!(message, Second(_)));
+        self.run(3);
+        assert!(self.raft(FIRST_NODE).members().joining().any(|joining| joining == id));
+        self.crash(id);
+    }
+
+    fn leave(&mut self, id: NodeId) {
+        let leave = self.discoveries.get_mut(&id).unwrap().leave(id);
+        self.lab.submit(id, leave);
+    }
+
     fn lose_disk(&mut self, id: NodeId) {
         self.crash(id);
         self.lab.replace_disk(id, Default::default());
@@ -173,16 +185,46 @@ fn an_operator_need_not_wait_until_gossip_has_noticed_the_stop() {
     cluster.assert_voters(&IDS[..4]);
 }
 
+/// A leader that restarts never sees the dead node, so it gets no `Gone` for it.
 #[test]
 fn a_node_that_dies_while_it_joins_does_not_hold_up_the_others() {
-    let mut cluster = Cluster::bootstrap(0);
-    cluster.lab.lose(|_, to, message| to == IDS[4] && matches!(message, Second(_)));
-    cluster.run(3);
-    assert!(cluster.raft(FIRST_NODE).members().joining().any(|id| id == IDS[4]));
+    for restarts_leader in [false, true] {
+        let mut cluster = Cluster::bootstrap(0);
+        cluster.crash_while_joining(IDS[4]);
+        if restarts_leader {
+            cluster.crash(FIRST_NODE);
+            cluster.run(10);
+            cluster.start(FIRST_NODE);
+        }
 
-    cluster.crash(IDS[4]);
+        cluster.run(60);
+        cluster.assert_voters(&IDS[..4]);
+    }
+}
+
+#[test]
+fn a_leader_that_leaves_lets_its_successor_remove_a_dead_joining_node() {
+    let mut cluster = Cluster::with_five_voters(0);
+    cluster.start(NodeId(6));
+    cluster.crash_while_joining(NodeId(6));
+
+    cluster.leave(FIRST_NODE);
+    cluster.lab.submit(FIRST_NODE, Second(raft::Command::TransferLeadership(None)));
     cluster.run(60);
-    cluster.assert_voters(&IDS[..4]);
+    cluster.assert_voters(&IDS[1..]);
+}
+
+/// A repeated change would be a new entry each time, which the slow node would have to sync too.
+#[test]
+fn a_leave_completes_although_a_new_node_syncs_slower_than_the_retries() {
+    let mut cluster = Cluster::with_five_voters(0);
+    cluster.lab.delay_disk(NodeId(6), Duration::from_millis(1_100));
+    cluster.start(NodeId(6));
+    cluster.run(1);
+
+    cluster.leave(IDS[4]);
+    cluster.run(60);
+    cluster.assert_voters(&[1, 2, 3, 4, 6].map(NodeId));
 }
 
 #[test]
@@ -204,8 +246,7 @@ fn a_follower_and_then_the_leader_leave() {
     assert_eq!(cluster.raft(FIRST_NODE).leader(), Some(FIRST_NODE));
 
     for (id, remaining) in [(IDS[4], &IDS[..4]), (FIRST_NODE, &IDS[1..4])] {
-        let leave = cluster.discoveries.get_mut(&id).unwrap().leave(id);
-        cluster.lab.submit(id, leave);
+        cluster.leave(id);
         cluster.run(10);
         assert!(cluster.events.contains(&(id, Second(raft::Event::Removed))));
         cluster.crash(id);

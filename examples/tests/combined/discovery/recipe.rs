@@ -1,4 +1,4 @@
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_gossip::{self as gossip, Gossip, Why};
 use quorate_machine::Either::{self, First, Second};
@@ -30,10 +30,12 @@ fn join() -> Command {
 struct Discovery {
     /// The addresses of the members that gossip considers alive.
     alive: BTreeMap<NodeId, Bytes>,
-    /// Every node notes who is gone, because any node may be the next leader.
-    gone: BTreeMap<NodeId, Why>,
-    /// The addresses of Raft's members. Those that are `joining` still catch up, and do not vote yet.
+    /// Every node notes who has left, because any node may be the next leader.
+    left: BTreeSet<NodeId>,
+    /// The addresses of Raft's members.
     added: BTreeMap<NodeId, Bytes>,
+    /// The voters after the change in progress. Those that are `joining` still catch up, and do not vote yet.
+    target: Vec<NodeId>,
     joining: Vec<NodeId>,
     is_leader: bool,
 }
@@ -43,14 +45,17 @@ impl Discovery {
         match event {
             First(gossip::Event::Up(member)) => {
                 self.alive.insert(member.id, member.address.clone());
-                self.gone.remove(&member.id);
+                self.left.remove(&member.id);
             }
             First(gossip::Event::Gone { id, why }) => {
                 self.alive.remove(id);
-                self.gone.insert(*id, *why);
+                if *why == Why::Left {
+                    self.left.insert(*id);
+                }
             }
             Second(raft::Event::Membership(members)) => {
                 self.added = members.addresses().clone();
+                self.target = members.target();
                 self.joining = members.joining().collect();
             }
             Second(raft::Event::Role { role, .. }) => self.is_leader = *role == Role::Leader,
@@ -67,10 +72,10 @@ impl Discovery {
                 changes.push(Change::AddVoter { id: *id, address: address.clone() });
             }
         }
-        for (id, why) in &self.gone {
+        for id in &self.target {
             // A silent voter stays. But a node that dies while it joins would hold up all later changes.
-            let has_left = *why == Why::Left && self.added.contains_key(id);
-            if has_left || self.joining.contains(id) {
+            let cannot_join = self.joining.contains(id) && !self.alive.contains_key(id);
+            if self.left.contains(id) || cannot_join {
                 changes.push(Change::Remove { id: *id });
             }
         }
@@ -83,7 +88,7 @@ impl Discovery {
 
     /// Takes this node out of the cluster permanently. It gets no `Gone` for itself, but may be the leader.
     fn leave(&mut self, own_id: NodeId) -> Command {
-        self.gone.insert(own_id, Why::Left);
+        self.left.insert(own_id);
         First(gossip::Command::Leave)
     }
 }
