@@ -43,7 +43,7 @@ fn from_hex(line: &str) -> Option<Vec<u8>> {
 /// Runs `target` on every input of its corpus, and names all inputs that fail.
 fn replay(corpus: &str, target: fn(&[u8])) {
     let inputs = inputs(corpus);
-    assert!(!inputs.is_empty(), "the corpus of {corpus} is empty");
+    assert!(inputs.iter().any(|input| !input.bytes.is_empty()), "the corpus of {corpus} is empty");
 
     let fails = |input: &&Input| panic::catch_unwind(|| target(&input.bytes)).is_err();
     let failed: Vec<_> = inputs.iter().filter(fails).map(|input| &input.name).collect();
