@@ -87,6 +87,7 @@ impl Discovery {
     }
 
     /// Takes this node out of the cluster permanently. It gets no `Gone` for itself, but may be the leader.
+    /// If it is, also submit `TransferLeadership(None)`, because its gossip reports no more changes.
     fn leave(&mut self, own_id: NodeId) -> Command {
         self.left.insert(own_id);
         First(gossip::Command::Leave)
