@@ -83,7 +83,7 @@ pub trait Subject: Sync + Sized {
     ///
     /// It takes the same function as [`Lab::resolve`](quorate_machine::Lab::resolve), but the application still
     /// gets the event. Invariants and traces show the resolved receivers. A message that resolves to its own
-    /// sender is dropped. [Combining state machines](quorate_machine::combining#in-the-simulator) has an example.
+    /// sender is dropped. "Combining state machines" in `quorate-machine` has an example.
     fn resolve(&self, _event: &EventOf<Self>) -> Option<(NodeId, NodeId)> {
         None
     }
