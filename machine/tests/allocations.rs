@@ -6,7 +6,7 @@ use std::{alloc::System, process::ExitCode};
 
 use quorate_machine::{
     Either::{First, Second},
-    NodeId, Pair, Stepper, Ticket, Time,
+    Fleet, Input, Keyed, Machine, NodeId, Outbox, Pair, Queue, Stepper, Ticket, Time,
 };
 use quorate_sim::harness::{run_tests, test};
 use stats_alloc::{INSTRUMENTED_SYSTEM, Region, StatsAlloc};
@@ -19,7 +19,11 @@ static ALLOCATOR: &StatsAlloc<System> = &INSTRUMENTED_SYSTEM;
 const ROUNDS: usize = 100;
 
 fn main() -> ExitCode {
-    run_tests!([test("a_pair_allocates_nothing_per_step", a_pair_allocates_nothing_per_step)])
+    run_tests!([
+        test("a_pair_allocates_nothing_per_step", a_pair_allocates_nothing_per_step),
+        test("a_queue_that_is_never_empty_reuses_its_memory", a_queue_that_is_never_empty_reuses_its_memory),
+        test("a_fleet_frees_what_a_burst_has_left", a_fleet_frees_what_a_burst_has_left),
+    ])
 }
 
 fn a_pair_allocates_nothing_per_step() {
@@ -49,4 +53,31 @@ fn a_pair_allocates_nothing_per_step() {
 
     assert!(run() > 0, "the buffers grow at first");
     assert_eq!(run(), 0);
+}
+
+fn a_queue_that_is_never_empty_reuses_its_memory() {
+    let mut queue = Queue::default();
+    queue.push(0_u8);
+
+    let region = Region::new(ALLOCATOR);
+    for _ in 0..100 * ROUNDS {
+        queue.push(0);
+        queue.pop_if(|_| true);
+    }
+    assert!(region.change().bytes_allocated < ROUNDS, "{:?}", region.change());
+}
+
+fn a_fleet_frees_what_a_burst_has_left() {
+    let mut fleet = Fleet::new();
+    let mut out = Outbox::new();
+    fleet.insert(1, Note::default());
+    for _ in 0..ROUNDS {
+        let message = Keyed { key: 1, inner: "stored" };
+        fleet.step(Time::ZERO, Input::Receive { from: NodeId(2), message }, &mut out);
+    }
+    fleet.step(Time::ZERO, Input::Persisted(out.issued()), &mut out);
+
+    let region = Region::new(ALLOCATOR);
+    fleet.shrink_to_fit();
+    assert!(region.change().bytes_deallocated >= ROUNDS * size_of::<Ticket>(), "{:?}", region.change());
 }

@@ -1,6 +1,9 @@
 //! A fleet acts like its members one by one.
 
-use std::collections::BTreeMap;
+use std::{
+    collections::BTreeMap,
+    hash::{DefaultHasher, Hasher},
+};
 
 use quickcheck::{Arbitrary, Gen, QuickCheck};
 use quorate_machine::{
@@ -8,6 +11,8 @@ use quorate_machine::{
     Outbox, OutboxOf, Stepper, Tag, Ticket, Time,
 };
 use quorate_sim::depth;
+
+use crate::probe::Probe;
 
 /// Adds up the numbers it receives, asks to be woken `command` nanoseconds after a command, and reports
 /// durable records.
@@ -60,7 +65,7 @@ impl Machine for Member {
         self.at
     }
 
-    fn digest(&self, hasher: &mut dyn core::hash::Hasher) {
+    fn digest(&self, hasher: &mut dyn Hasher) {
         hasher.write_u64(self.seen);
     }
 }
@@ -215,6 +220,7 @@ fn messages_for_unknown_members_are_counted() {
     assert!(fleet.is_empty() && fleet.insert(1, Member::default()).is_none());
     fleet.step(Time::ZERO, Input::Submit { tag: Tag(1), command: Keyed { key: 1, inner: 5 } }, &mut out);
     assert_eq!((fleet.len(), fleet.deadline()), (1, Some(Time::from_nanos(5))));
+    assert_eq!((fleet.is_empty(), fleet.strays()), (false, 0));
 
     let ticket = out.issued();
     out.drain().for_each(drop);
@@ -222,7 +228,7 @@ fn messages_for_unknown_members_are_counted() {
     fleet.step(Time::ZERO, Input::Persisted(ticket), &mut out);
     fleet.step(Time::ZERO, Input::Receive { from: NodeId(2), message: Keyed { key: 1, inner: 5 } }, &mut out);
     assert!(out.is_empty() && fleet.deadline().is_none());
-    assert_eq!(fleet.strays(), 1);
+    assert_eq!((fleet.len(), fleet.strays()), (0, 1));
 }
 
 #[test]
@@ -268,4 +274,27 @@ fn a_partial_message_reaches_the_members_that_have_a_deadline() {
     assert_eq!(node.poll(now), Some(Effect::Send { to: peer, message: Keyed { key: "waiting", inner: 0 } }));
     assert_eq!(node.poll(now), None);
     assert_eq!(node.machine().deadline(), Some(Time::from_nanos(110)));
+}
+
+#[test]
+fn the_digest_covers_the_keys_and_the_members() {
+    let digest = |key: u8, seen| {
+        let mut fleet = Fleet::new();
+        fleet.insert(key, Member { seen, ..Member::default() });
+        let mut hasher = DefaultHasher::new();
+        fleet.digest(&mut hasher);
+        hasher.finish()
+    };
+
+    assert_ne!(digest(1, 0), digest(2, 0));
+    assert_ne!(digest(1, 0), digest(1, 1));
+}
+
+#[test]
+fn every_member_learns_that_checkpoints_will_be_taken() {
+    let mut fleet = Fleet::new();
+    fleet.insert(1, Probe::default());
+    fleet.insert(2, Probe::default());
+    fleet.expect_checkpoints();
+    assert!(fleet.iter().all(|(_, member)| member.expects_checkpoints));
 }

@@ -1,8 +1,11 @@
-use std::time::Duration;
+use std::{collections::BTreeSet, time::Duration};
 
-use quorate_machine::{Lab, NodeId, Tag, Time};
+use quorate_machine::{Input, Lab, NodeId, Tag, Time};
 
-use crate::note::{Event, Note};
+use crate::{
+    note::{Event, Note},
+    probe::Probe,
+};
 
 const ANN: NodeId = NodeId(1);
 const BOB: NodeId = NodeId(2);
@@ -13,6 +16,12 @@ fn lab() -> Lab<Note> {
     for id in [ANN, BOB] {
         lab.start(id, ()).expect("a note starts from any disk");
     }
+    lab
+}
+
+fn lab_with_a_probe(seed: u64) -> Lab<Probe> {
+    let mut lab = Lab::with_seed(seed);
+    lab.start(ANN, true).expect("the configuration is valid");
     lab
 }
 
@@ -45,6 +54,98 @@ fn a_message_outlives_a_crash_only_if_its_receiver_is_back_in_time() {
     lab.start(BOB, ()).expect("a note starts from any disk");
     lab.run(SECOND);
     assert_eq!(texts(&lab, BOB), ["late"]);
+}
+
+#[test]
+fn a_crash_loses_the_events_and_commands_of_that_node_only() {
+    let mut lab = lab();
+    let nobody = NodeId(3);
+    let unread = lab.submit(ANN, (nobody, "unread"));
+    lab.submit(BOB, (nobody, "unread"));
+    let delayed = lab.submit_after(SECOND * 2, ANN, (nobody, "delayed"));
+    lab.submit_after(SECOND * 2, BOB, (nobody, "delayed"));
+    lab.run(SECOND);
+
+    lab.start(BOB, ()).expect("a note starts from any disk");
+    lab.run(SECOND);
+    assert_eq!(lab.take_events(), [(ANN, Event::Sent(unread)), (ANN, Event::Sent(delayed))]);
+}
+
+#[test]
+fn a_node_is_woken_at_its_deadline_after_the_inputs_of_that_instant() {
+    let mut lab = lab_with_a_probe(0);
+    lab.node_mut(ANN).expect("a running node").deadline = Some(Time::ZERO + SECOND * 2);
+    lab.delay(|_, _, seconds| Duration::from_secs(*seconds));
+
+    // The probe responds to a message with the next number, which this network takes as its latency.
+    for number in 0..3 {
+        lab.send(ANN, ANN, number);
+    }
+    lab.run(Duration::ZERO);
+    lab.lose(|_, _, _| true);
+    lab.take_events();
+
+    lab.run(SECOND * 3);
+    let [first, second, third] = [1, 2, 3].map(|message| Input::Receive { from: ANN, message });
+    assert_eq!(lab.take_events(), [(ANN, first), (ANN, second), (ANN, Input::Wake), (ANN, third)]);
+}
+
+#[test]
+fn a_paused_node_misses_its_deadline_and_partial_messages() {
+    let mut lab = lab_with_a_probe(0);
+    lab.lose(|_, _, _| true);
+    lab.delay_disk(ANN, Duration::MAX);
+    lab.submit(ANN, 5);
+    lab.run(Duration::ZERO);
+    lab.take_events();
+
+    lab.pause(ANN);
+    lab.send_partial(BOB, ANN);
+    assert!(lab.is_paused(ANN));
+    assert_eq!((lab.next_event(SECOND), lab.lost()), (None, vec![]));
+
+    lab.resume(ANN);
+    lab.send_partial(BOB, ANN);
+    assert!(!lab.is_paused(ANN));
+    assert_eq!((lab.next_event(SECOND), lab.lost()), (Some((ANN, Input::Wake)), vec![(ANN, BOB, 0)]));
+    assert_eq!(lab.next_event(Duration::MAX), None, "the disk hangs forever");
+}
+
+#[test]
+fn no_two_starts_in_labs_with_small_seeds_get_the_same_seed() {
+    let mut seeds = BTreeSet::new();
+    for seed in 0..4 {
+        let mut lab = lab_with_a_probe(seed);
+        for _ in 0..4 {
+            assert!(seeds.insert(lab.node(ANN).expect("a running node").seed));
+            lab.start(ANN, true).expect("the configuration is valid");
+        }
+    }
+}
+
+#[test]
+fn the_last_10_000_lost_messages_are_kept() {
+    let mut lab = lab();
+    lab.lose(|_, _, _| true);
+    lab.submit(ANN, (BOB, "forgotten"));
+    for _ in 0..10_000 {
+        lab.submit(ANN, (BOB, "kept"));
+    }
+    lab.run(SECOND);
+    assert!(lab.lost() == vec![(ANN, BOB, "kept"); 10_000]);
+}
+
+#[test]
+fn a_slow_disk_delays_neither_messages_nor_other_disks() {
+    let mut lab = lab();
+    lab.send(BOB, ANN, "waits for the disk");
+    lab.submit(ANN, (BOB, "in flight"));
+    lab.run(Duration::ZERO);
+
+    lab.delay_disk(BOB, Duration::MAX);
+    lab.run(SECOND);
+    assert_eq!(lab.disk(ANN), Some(&vec!["waits for the disk"]));
+    assert_eq!(texts(&lab, BOB), ["in flight"]);
 }
 
 #[test]
@@ -94,6 +195,7 @@ fn an_address_counts_for_the_rest_of_the_step() {
     let stranger = NodeId(0);
     lab.resolve(move |event| matches!(event, Event::Sent(_)).then_some((stranger, BOB)));
     lab.submit(ANN, (stranger, "hello"));
+    lab.submit(ANN, (NodeId(3), "for another node"));
     lab.run(SECOND);
     assert_eq!(texts(&lab, BOB), ["hello"]);
 }

@@ -6,5 +6,7 @@ mod note;
 mod outbox;
 mod pacer;
 mod pair;
+mod probe;
+mod queue;
 mod stepper;
 mod values;

@@ -29,6 +29,24 @@ fn effects_keep_their_order_and_tickets_rise() {
 }
 
 #[test]
+fn effects_can_be_built_and_performed_in_place() {
+    let mut moved = Plain::new();
+    moved.send(NodeId(1), 1);
+    moved.persist(2);
+    moved.emit(3);
+
+    let mut in_place = Plain::new();
+    in_place.send_with(NodeId(1), || 1);
+    in_place.persist_with(|| 2);
+    in_place.emit_with(|| 3);
+
+    let mut performed = Vec::new();
+    in_place.perform(|effect| performed.push(effect.clone()));
+    assert_eq!(performed, moved.effects());
+    assert!(in_place.is_empty());
+}
+
+#[test]
 fn a_drained_outbox_keeps_its_memory() {
     let mut out = Plain::new();
     (0..100).for_each(|event| out.emit(event));

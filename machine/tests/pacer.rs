@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use quorate_machine::{
     Time,
-    pacer::{Pacer, Sent},
+    pacer::{self, Pacer, Sent},
 };
 
 const TIMEOUT: Duration = Duration::from_millis(100);
@@ -103,4 +103,45 @@ fn backoff_is_forgotten_on_an_idle_link() {
     assert_eq!(pacer.due_at(request, TIMEOUT), at(60_100));
     assert!(pacer.should_resend(at(60_100), &mut request, TIMEOUT));
     assert_eq!(pacer.due_at(request, TIMEOUT), at(60_300));
+}
+
+#[test]
+fn a_copy_outside_the_pacer_postpones_the_next_one() {
+    let mut request = Sent::at(at(0));
+    request.on_resent(at(70));
+    assert_eq!(Pacer::default().due_at(request, TIMEOUT), at(170));
+}
+
+#[test]
+fn a_small_probe_needs_no_backoff() {
+    let mut pacer = Pacer::default();
+    let mut request = Sent::at(at(0));
+    assert!(pacer.should_resend(at(100), &mut request, TIMEOUT));
+
+    pacer.reset_backoff();
+    assert_eq!(pacer.due_at(request, TIMEOUT), at(200));
+}
+
+#[test]
+fn the_timeout_stays_high_while_responses_are_nearly_as_slow() {
+    let mut pacer = Pacer::default();
+    pacer.on_response(at(400), Some(Sent::at(at(0))));
+    for second in 1..10 {
+        pacer.on_response(at(1_000 * second + 300), Some(Sent::at(at(1_000 * second))));
+    }
+    assert_eq!(pacer.due_at(Sent::at(at(10_000)), TIMEOUT), at(10_800));
+}
+
+#[test]
+fn a_load_is_light_if_it_has_few_bytes_with_its_headers() {
+    assert!(pacer::is_light_load(10, 1_000));
+    assert!(!pacer::is_light_load(1, 1_000_000));
+    assert!(!pacer::is_light_load(100_000, 0));
+}
+
+#[test]
+fn bytes_and_times_convert_by_the_rate_of_the_link() {
+    assert_eq!(pacer::time_for_copy(125_000), Duration::from_secs(1));
+    assert_eq!(pacer::bytes_within(TIMEOUT * 3, 1_000, TIMEOUT * 2), 1_500);
+    assert_eq!(pacer::bytes_within(Duration::MAX, 1_000, Duration::ZERO), usize::MAX);
 }

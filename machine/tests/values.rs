@@ -1,10 +1,16 @@
-//! The plain values: random numbers, time, and `Aside`.
+//! The plain values: random numbers, time, ids, `Aside` and `Rejected`. Also how values are printed.
 
 use core::time::Duration;
-use std::hash::{DefaultHasher, Hash, Hasher};
+use std::{
+    error::Error,
+    fmt,
+    hash::{DefaultHasher, Hash, Hasher},
+};
 
 use quickcheck::{Gen, QuickCheck};
-use quorate_machine::{Aside, Chance, Clock, Rng, Time};
+use quorate_machine::{Aside, Chance, Clock, Either, Fleet, Lab, NodeId, Pair, Rejected, Rng, Stepper, Time};
+
+use crate::probe::Probe;
 
 #[test]
 fn the_random_sequence_never_changes() {
@@ -70,7 +76,7 @@ fn time_saturates_and_a_clock_never_goes_back() {
         let mut highest = Time::ZERO;
         instants.into_iter().map(Time::from_nanos).all(|now| {
             highest = highest.max(now);
-            clock.advance(now) == highest && clock.latest() == highest
+            clock.advance(now) == highest && clock.latest() == highest && clock == Clock::default()
         })
     }
 
@@ -100,11 +106,9 @@ fn aside_values_are_equal_and_hash_alike() {
 
 #[test]
 fn a_node_id_parses_with_and_without_its_prefix() {
-    use quorate_machine::NodeId;
-
     for id in [0, 7, u64::MAX].map(NodeId) {
         assert_eq!(id.to_string().parse(), Ok(id));
-        assert_eq!(id.0.to_string().parse(), Ok(id));
+        assert_eq!(u64::from(id).to_string().parse(), Ok(id));
     }
     for text in ["", "n", "nn1", "-1", "1.0", "node1", "18446744073709551616"] {
         let error = text.parse::<NodeId>().expect_err(text);
@@ -119,4 +123,34 @@ fn the_operators_of_time_saturate() {
     assert_eq!(time, Time::MAX);
     assert_eq!(time - Time::ZERO, Duration::from_nanos(u64::MAX));
     assert_eq!(Time::ZERO - time, Duration::ZERO);
+}
+
+#[test]
+fn a_rejection_has_the_source_of_its_reason() {
+    #[derive(Debug, thiserror::Error)]
+    #[error("the command cannot be printed")]
+    struct Unprintable(#[source] fmt::Error);
+
+    let rejected = Rejected::from(("command", Unprintable(fmt::Error)));
+    assert!(rejected.source().is_some_and(<dyn Error>::is::<fmt::Error>));
+}
+
+#[test]
+fn debug_output_is_short_and_shows_what_a_wrapper_holds() {
+    let values = (NodeId(3), Time::from_nanos(1_500_000), Aside::new(7));
+    assert_eq!(format!("{values:?}"), "(n3, 1.5ms, 7)");
+    assert_eq!(format!("{:?}", Lab::<Probe>::new()), "Lab { now: 0ns, nodes: 0, .. }");
+
+    let probe = Probe::default();
+    let mut fleet = Fleet::new();
+    fleet.insert(1, probe.clone());
+    let mut node = Stepper::new(Pair::new(probe.clone(), fleet));
+    for _ in 0..2 {
+        node.receive(Time::ZERO, NodeId(2), Either::First(0));
+    }
+    node.poll(Time::ZERO);
+    node.receive(Time::ZERO, NodeId(2), Either::First(0));
+
+    let expected = format!("Stepper {{ machine: Pair({probe:?}, {{1: {probe:?}}}), queued_effects: 5, .. }}");
+    assert_eq!(format!("{node:?}"), expected);
 }
