@@ -3,6 +3,7 @@
 use std::{
     hash::{DefaultHasher, Hasher},
     sync::Arc,
+    time::Duration,
 };
 
 use bytes::Bytes;
@@ -15,29 +16,31 @@ use quorate_vclock::{
     },
 };
 
-const ONE: NodeId = NodeId(1);
-const TWO: NodeId = NodeId(2);
+pub(crate) const ONE: NodeId = NodeId(1);
+pub(crate) const TWO: NodeId = NodeId(2);
 
-const fn origin(node: NodeId) -> Origin {
+pub(crate) const fn origin(node: NodeId) -> Origin {
     Origin { node, birth: 1 }
 }
 
-fn dot(node: NodeId, counter: u64) -> Dot<Origin> {
+pub(crate) fn dot(node: NodeId, counter: u64) -> Dot<Origin> {
     Dot::new(origin(node), counter).expect("counted from 1")
 }
 
 /// A node with its outbox and its disk.
-struct Rig {
-    node: Broadcast,
+pub(crate) struct Rig {
+    pub(crate) node: Broadcast,
     now: Time,
     out: OutboxOf<Broadcast>,
     image: Image,
     emitted: Vec<Event>,
-    sent: Vec<Message>,
+    pub(crate) sent: Vec<Message>,
+    /// The repair requests that it has sent, with their receivers.
+    pub(crate) requests: Vec<(NodeId, Want)>,
 }
 
 impl Rig {
-    fn new(change: impl FnOnce(&mut Config)) -> Self {
+    pub(crate) fn new(change: impl FnOnce(&mut Config)) -> Self {
         let mut config = Config::new(ONE, 1, vec![ONE, TWO]);
         change(&mut config);
         Self::recovered(config, Image::default())
@@ -52,6 +55,7 @@ impl Rig {
             image,
             emitted: vec![],
             sent: vec![],
+            requests: vec![],
         };
         rig.feed(Input::Wake);
         rig.emitted.clear();
@@ -60,13 +64,18 @@ impl Rig {
     }
 
     /// Feeds an input, completes all writes immediately, and wakes the node as long as its deadline is due.
-    fn feed(&mut self, input: Input<Message, Command>) {
+    pub(crate) fn feed(&mut self, input: Input<Message, Command>) {
         let mut inputs = vec![input];
         while let Some(input) = inputs.pop() {
             self.node.step(self.now, input, &mut self.out);
             for effect in self.out.drain() {
                 match effect {
-                    Effect::Send { message, .. } => self.sent.push(message),
+                    Effect::Send { to, message } => {
+                        if let Message::Digest { want: Some(want), .. } = &message {
+                            self.requests.push((to, want.clone()));
+                        }
+                        self.sent.push(message);
+                    }
                     Effect::Emit(event) => self.emitted.push(event),
                     Effect::Persist { ticket, record } => {
                         Broadcast::absorb(&mut self.image, record).expect("its own");
@@ -80,19 +89,33 @@ impl Rig {
         }
     }
 
-    fn submit(&mut self, command: Command) -> Vec<Event> {
+    /// Lets this many of the default digest intervals pass.
+    pub(crate) fn run(&mut self, ticks: u32) {
+        for _ in 0..ticks {
+            self.now += Duration::from_millis(100);
+            self.feed(Input::Wake);
+        }
+    }
+
+    pub(crate) fn submit(&mut self, command: Command) -> Vec<Event> {
         self.feed(Input::Submit { tag: Tag(7), command });
         core::mem::take(&mut self.emitted)
     }
 
-    fn hear(&mut self, message: Message) -> Vec<Event> {
+    pub(crate) fn hear(&mut self, message: Message) -> Vec<Event> {
         self.feed(Input::Receive { from: TWO, message });
         core::mem::take(&mut self.emitted)
     }
 
-    fn receive_digest(&mut self, delivered: &[(Origin, u64)]) -> Vec<Event> {
+    pub(crate) fn receive_digest(&mut self, delivered: &[(Origin, u64)]) -> Vec<Event> {
+        self.receive_digest_from(TWO, delivered)
+    }
+
+    pub(crate) fn receive_digest_from(&mut self, from: NodeId, delivered: &[(Origin, u64)]) -> Vec<Event> {
         let delivered = delivered.iter().copied().collect();
-        self.hear(Message::Digest { birth: 1, delivered, answer: false, want: None })
+        let message = Message::Digest { birth: 1, delivered, answer: false, want: None };
+        self.feed(Input::Receive { from, message });
+        core::mem::take(&mut self.emitted)
     }
 
     /// The command is returned unchanged with this reason, and nothing else happens.
@@ -108,7 +131,7 @@ fn say(text: &'static str) -> Command {
     Command::Broadcast(Bytes::from_static(text.as_bytes()))
 }
 
-fn heard(counter: u64, after: &[(Origin, u64)], text: &'static str) -> Message {
+pub(crate) fn heard(counter: u64, after: &[(Origin, u64)], text: &'static str) -> Message {
     let after = after.iter().copied().collect();
     let payload = Content::Payload(Bytes::from_static(text.as_bytes()));
     Message::Data { entries: vec![Entry { dot: dot(TWO, counter), after, payload }.into()] }
@@ -133,6 +156,7 @@ fn a_broadcast_is_done_and_delivered_once_it_is_on_disk() {
     assert_eq!(events[0], Event::Done { tag: Tag(7), dot: dot(ONE, 1) });
     assert_eq!(texts(&events), [b"hello"]);
     assert!(rig.image.holds(&dot(ONE, 1)));
+    assert!(!rig.image.holds(&dot(ONE, 2)));
     assert!(matches!(&rig.sent[..], [Message::Data { entries }] if entries[0].dot == dot(ONE, 1)));
 }
 
@@ -226,6 +250,9 @@ pub(crate) fn a_snapshot_that_would_lose_delivered_messages_is_not_installed_wit
     assert!(matches!(&events[0], Event::Restored { snapshot } if **snapshot == theirs));
     assert_eq!(texts(&events), [b"ours"], "it is delivered again, after the other state");
     assert_eq!(*rig.node.delivered(), [(origin(ONE), 1), (origin(TWO), 1)].into_iter().collect());
+
+    assert_eq!(rig.hear(offer(vec![])), [], "it has nothing new");
+    assert_eq!((rig.node.counters().full, rig.node.counters().repeated), (1, 1));
 }
 
 #[test]
@@ -238,10 +265,13 @@ fn early_messages_wait_and_invalid_ones_are_counted() {
     rig.hear(heard(1, &[], "first"));
     rig.hear(heard(3, &[(origin(TWO), 3)], "itself"));
     rig.hear(heard(3, &[], "much too long"));
+    let unborn = Dot::new(Origin { node: TWO, birth: 0 }, 1).expect("counted from 1");
+    let entry = Entry { dot: unborn, after: VClock::new(), payload: Content::Admit(TWO) };
+    rig.hear(Message::Data { entries: vec![entry.into()] });
     rig.hear(Message::Digest { birth: 0, delivered: VClock::new(), answer: true, want: None });
     rig.feed(Input::Receive { from: NodeId(9), message: heard(3, &[], "strange") });
     let counters = rig.node.counters();
-    assert_eq!((counters.repeated, counters.nonsense, counters.strangers), (1, 3, 1));
+    assert_eq!((counters.repeated, counters.nonsense, counters.strangers), (1, 4, 1));
 }
 
 /// Otherwise a link that holds one message at a time would lose the requested messages again and again.
@@ -255,6 +285,44 @@ fn requested_messages_are_sent_before_the_digest() {
     rig.hear(Message::Digest { birth: 1, delivered: VClock::new(), answer: true, want });
     let [Message::Data { entries }, Message::Digest { .. }] = &rig.sent[..] else { panic!("{:?}", rig.sent) };
     assert_eq!(entries[0].dot, dot(ONE, 1));
+}
+
+/// The sender may not ask for it, but its message is stable only once it has the digest.
+#[test]
+fn a_delivery_is_acknowledged_once_although_the_peer_is_not_behind() {
+    let mut rig = Rig::new(|_| ());
+    rig.hear(heard(1, &[], "first"));
+    rig.receive_digest(&[(origin(TWO), 1)]);
+    rig.run(3);
+
+    let delivered = VClock::from([(origin(TWO), 1)]);
+    assert_eq!(rig.sent, [Message::Digest { birth: 1, delivered, answer: false, want: None }]);
+}
+
+/// Members that know of a membership change cannot be apart from their group, so they need not wait for a contact.
+#[test]
+fn messages_are_kept_for_an_unknown_contact_only_among_the_initial_members() {
+    for (command, kept) in [(say("one"), 1), (Command::Admit(TWO), 0)] {
+        let mut rig = Rig::new(|config| config.contacts = vec![NodeId(3)]);
+        rig.submit(command.clone());
+        rig.receive_digest(&[(origin(ONE), 1)]);
+        rig.submit(Command::Compact { cut: rig.node.delivered().clone(), state: Bytes::new() });
+        assert_eq!(rig.node.status().store_entries, kept, "after {command:?}");
+    }
+}
+
+/// After a rollback of its disk, a node may use a dot that the others have already compacted.
+#[test]
+fn a_broadcast_completes_although_a_snapshot_covers_its_dot_before_it_is_written() {
+    let mut rig = Rig::new(|_| ());
+    let cut = VClock::from([(origin(ONE), 1)]);
+    let digest = Message::Digest { birth: 1, delivered: cut.clone(), answer: false, want: None };
+    rig.node.step(rig.now, Input::Submit { tag: Tag(1), command: say("one") }, &mut rig.out);
+    rig.node.step(rig.now, Input::Receive { from: TWO, message: digest }, &mut rig.out);
+
+    let snapshot = Snapshot { cut, members: rig.node.members().clone(), state: Bytes::new() };
+    let events = rig.hear(Message::Snapshot { snapshot: snapshot.into(), entries: vec![] });
+    assert!(events.iter().any(|event| event.tag() == Some(Tag(1))), "{events:?}");
 }
 
 /// Its disk was rolled back, or another process uses its name. It must stop sending, so that it does not
@@ -306,6 +374,7 @@ fn concurrent_membership_changes_converge() {
 fn foreign_and_contradictory_journals_are_rejected() {
     let mut image = Image::default();
     Broadcast::absorb(&mut image, Record::Birth(origin(TWO))).expect("the first");
+    Broadcast::absorb(&mut image, Record::Birth(origin(TWO))).expect("the same incarnation");
     let expected = RecordError::Reborn { before: origin(TWO), origin: origin(ONE) };
     let rejected = Broadcast::absorb(&mut image, Record::Birth(origin(ONE)));
     assert_eq!(rejected, Err(RecoverError::Record(expected)));
