@@ -46,6 +46,13 @@ fn equal_clocks_are_equal_however_they_came_about() {
     assert_eq!(grown.to_string(), "{a:2, b:1, c:1}");
 }
 
+#[test]
+fn iterators_are_sorted_from_both_ends_and_know_their_length() {
+    let clock = VClock::from([("b", 1), ("c", 3), ("a", 2)]);
+    assert_eq!(clock.iter().rev().map(|dot| *dot.actor).collect::<String>(), "cba");
+    assert_eq!(clock.into_iter().len(), 3);
+}
+
 /// A zero counter is no entry. Otherwise a clock with a zero entry and the empty clock could each be greater
 /// than the other.
 #[test]
@@ -108,6 +115,7 @@ fn pruning_is_unsafe_and_returns_the_dropped_entries() {
     let again = pruned.increment("b").expect("far from the last counter");
     assert!(whole.contains(&again), "a new event looks old");
     assert!(dropped.forgot(&again));
+    assert_eq!(["a", "b"].map(|actor| dropped.last_of(&actor).map(u64::from)), [None, Some(3)]);
     assert!(!dropped.forgot(&Dot::new("b", 4).expect("not 0")));
 }
 
@@ -172,6 +180,24 @@ fn a_dense_clock_is_a_vector_clock_of_its_slots() {
             bound.meet(right);
             assert_eq!((a, meet), (dense(&join), dense(&bound)));
             assert_eq!(sparse(&a).len(), join.len());
+        }
+    }
+}
+
+/// Long clocks are compared in blocks, which may differ in their actors, their counters, or both.
+#[test]
+fn clocks_compare_the_same_if_each_actor_is_replaced_by_many() {
+    let widen = |clock: VClock<u8>| {
+        let counters: [u64; 96] = std::array::from_fn(|slot| clock.get(&(slot as u8 / 32)));
+        let long: VClock<usize> = counters.into_iter().enumerate().step_by(4).collect();
+        (clock, long, DenseClock::from(counters))
+    };
+    let clocks: Vec<_> = checks::small().into_iter().map(widen).collect();
+
+    for (left, long_left, dense_left) in &clocks {
+        for (right, long_right, dense_right) in &clocks {
+            assert_eq!(long_left.compare(long_right), left.compare(right), "{left} and {right}");
+            assert_eq!(dense_left.compare(dense_right), left.compare(right), "{left} and {right}");
         }
     }
 }

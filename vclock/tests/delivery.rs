@@ -3,7 +3,8 @@
 mod checks;
 
 use quorate_vclock::{
-    CausalBuffer, CausalMessage, Dot, MatrixClock, MemberError, NotRetired, NotStable, Received, VClock,
+    CausalBuffer, CausalMessage, Dot, MatrixClock, MemberError, NotRetired, NotStable, Overflow, Received,
+    VClock,
 };
 
 fn message(actor: &str, counter: u64, after: &[(&str, u64)]) -> CausalMessage<String, ()> {
@@ -21,6 +22,8 @@ fn a_full_buffer_gives_the_message_back_and_changes_nothing() {
     assert_eq!(buffer.receive(message("a", 2, &[]), drop), Ok(Received::Waiting));
     let before = buffer.clone();
     let full = buffer.receive(message("a", 3, &[]), drop).expect_err("one waits already");
+    assert!(full.to_string().contains("full: 1 "), "{full}");
+    assert!(format!("{full:?}").contains("waiting_max: 1"), "{full:?}");
     assert_eq!((full.message, full.waiting_max), (message("a", 3, &[]), 1));
     assert_eq!(buffer, before);
     // A message that need not wait is accepted by a full buffer, and can free a place in it.
@@ -51,6 +54,17 @@ fn missing_names_the_ranges_between_those_that_wait() {
 }
 
 #[test]
+fn forgetting_an_actor_keeps_the_messages_of_the_others() {
+    let mut buffer = CausalBuffer::new(10);
+    for actor in ["a", "b"] {
+        assert_eq!(buffer.receive(message(actor, 1, &[("c", 1)]), drop), Ok(Received::Waiting));
+    }
+    assert_eq!(buffer.forget(&"a".to_owned()), 1);
+    assert_eq!(buffer.receive(message("c", 1, &[]), drop), Ok(Received::Delivered(2)));
+    assert_eq!(buffer.delivered().to_string(), "{b:1, c:1}");
+}
+
+#[test]
 fn a_state_transfer_releases_the_messages_that_waited_for_it() {
     let mut buffer = CausalBuffer::new(10);
     let mut delivered = Vec::new();
@@ -67,7 +81,9 @@ fn a_state_transfer_releases_the_messages_that_waited_for_it() {
 fn the_last_counter_is_rejected_with_the_payload() {
     let mut buffer = CausalBuffer::starting(VClock::from([("a", u64::MAX)]), 1);
     let before = buffer.clone();
-    assert_eq!(buffer.send("a", 7).expect_err("used up").payload, 7);
+    let unsent = buffer.send("a", 7).expect_err("used up");
+    assert_eq!((unsent.payload, unsent.to_string()), (7, Overflow.to_string()));
+    assert!(format!("{unsent:?}").starts_with("Unsent"), "{unsent:?}");
     assert_eq!(buffer, before);
 }
 

@@ -63,6 +63,8 @@ fn assert_denotes(context: &Context, set: &Dots) {
     assert_eq!(ours, runs(set));
     assert_eq!(pairs(context.exceptions()), missing(set));
     assert_eq!(context.total(), set.len() as u128);
+    assert_eq!(context.len(), set.iter().map(|(actor, _)| actor).collect::<BTreeSet<_>>().len());
+    assert_eq!(context.is_empty(), set.is_empty());
     assert_eq!(context.is_contiguous(), missing(set).is_empty());
 
     let floors = runs(set).into_iter().filter(|(_, first, _)| *first == 1);

@@ -1,3 +1,5 @@
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
+
 use quorate_machine::Rng;
 use quorate_sim::depth;
 use quorate_vclock::{Hlc, HlcError, HlcStamp, PackError};
@@ -90,9 +92,26 @@ fn no_stamp_is_issued_before_the_first_bound_is_persisted() {
 #[test]
 fn a_clock_restored_ahead_of_the_physical_one_waits_where_it_must() {
     let mut clock = Hlc::restore(1000, 50);
+    assert_eq!(clock.needs_persist(949, 100), None, "a crash loop must not raise the bound");
+    assert_eq!(clock.needs_persist(950, 100), Some(1100));
     clock.persisted(1100);
     assert_eq!(clock.now(949), Err(HlcError::LocalAhead { by: 51, max: 50 }));
     assert_eq!(clock.now(950), Ok(HlcStamp::new(1000, 1)));
+}
+
+#[test]
+fn clocks_differ_by_their_stamp_drift_and_bound_but_not_by_a_rejected_stamp() {
+    let hash = |clock: &Hlc| BuildHasherDefault::<DefaultHasher>::new().hash_one(clock);
+    let clock = Hlc::restore(10, 5);
+    let mut same = clock.clone();
+    assert!(same.receive(10, HlcStamp::new(12, 0)).is_err());
+    assert_eq!((&same, hash(&same)), (&clock, hash(&clock)));
+
+    same.persisted(20);
+    for other in [Hlc::restore(11, 5), Hlc::restore(10, 6), same] {
+        assert_ne!(other, clock);
+        assert_ne!(hash(&other), hash(&clock));
+    }
 }
 
 #[test]

@@ -34,6 +34,7 @@ fn the_papers_run_gives_its_stamps() -> Result<(), Box<dyn Error>> {
     let b = b.join(c)?;
     assert_eq!(a.to_string(), "(((1, 0), 0), (0, (1, 1, 0), 0))");
     assert_eq!(b.to_string(), "(((0, 1), 1), (1, 0, 1))");
+    assert_eq!(b.nodes(), 5 + 3);
     assert_eq!(a.compare(&b), Causality::Concurrent);
     let (b, c) = b.fork()?;
     assert_eq!(b.to_string(), "(((0, 1), 0), (1, 0, 1))");
@@ -172,6 +173,10 @@ fn an_operation_beyond_a_limit_is_rejected_without_effect() -> Result<(), Box<dy
     let (a, mut b) = Stamp::seed().fork_within(limits)?;
     let (mut c, mut d) = a.fork_within(limits)?;
     assert_eq!(c.clone().fork_within(limits), Err(ForkError::TooLarge { stamp: c.clone(), limits }));
+    for (nodes_max, depth_max, fits) in [(7, 3, true), (6, 3, false), (7, 2, false)] {
+        let forked = c.clone().fork_within(Limits { nodes_max, depth_max });
+        assert_eq!(forked.is_ok(), fits, "{nodes_max} nodes and a depth of {depth_max}");
+    }
     let before = c.clone();
     let small = Limits { nodes_max: 4, ..limits };
     assert_eq!(c.event_within(small), Err(EventError::TooLarge { nodes_max: 4 }));
@@ -181,11 +186,12 @@ fn an_operation_beyond_a_limit_is_rejected_without_effect() -> Result<(), Box<dy
             stamp.event_within(limits)?;
         }
     }
-    b.event_within(limits)?;
+    b.event_within(Limits { nodes_max: 1, ..limits })?; // it adds no node
     d.event_within(limits)?;
     let before = b.clone();
     assert_eq!(b.merge_within(&c, Limits { nodes_max: 3, ..limits }), Err(TooLarge { nodes_max: 3 }));
     assert_eq!(b, before);
+    assert_eq!(b.clone().merge_within(&c, limits), Ok(()), "the history has exactly five nodes");
     let refused = c.clone().join_within(b.clone(), Limits { nodes_max: 4, ..limits });
     assert_eq!(refused, Err(JoinError::TooLarge { left: c.clone(), right: b.clone(), nodes_max: 4 }));
     let joined = c.join_within(b, limits)?;
