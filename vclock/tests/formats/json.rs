@@ -86,6 +86,7 @@ fn inconsistent_input_is_rejected() {
     assert!(rejected::<VClock<String>>(r#"{"a":0,"a":1}"#).contains("duplicate actor"));
     assert!(rejected::<VClock<String>>(r#"{"a":1,"b":1,"a":2}"#).contains("duplicate actor"));
     assert!(rejected::<VClock<String>>(r#"{"a":-1}"#).contains("invalid value"));
+    assert!(rejected::<VClock<String>>("7").contains("expected a map from actors to"));
     assert!(rejected::<VClock<u8>>(r#"{"256":1}"#).contains("expected u8"));
     assert!(rejected::<Dot<u8>>(r#"{"actor":1,"counter":0}"#).contains("nonzero"));
     assert!(rejected::<DotRange<u8>>(r#"{"actor":1,"first":3,"last":2}"#).contains("before the first"));

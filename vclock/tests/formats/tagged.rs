@@ -38,6 +38,9 @@ enum Site {
     Device(u32),
 }
 
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+struct Uuid([u8; 16]);
+
 #[test]
 fn actors_that_can_be_json_keys_round_trip() {
     clock_round_trips([9_u64, u64::MAX]);
@@ -55,6 +58,7 @@ fn actors_that_can_be_json_keys_round_trip() {
 fn actors_that_cannot_be_json_keys_round_trip() {
     clock_round_trips([("a".to_owned(), 2_u32), ("a".to_owned(), 10)]);
     clock_round_trips([[1_u8; 16], [2; 16]]);
+    clock_round_trips([Uuid([1; 16]), Uuid([2; 16])]);
     clock_round_trips([None, Some(7_u8)]);
     clock_round_trips([Some(NodeId(9)), Some(NodeId(10))]);
     let earlier = serde_json::from_str::<VClock<Option<NodeId>>>(r#"{"9":1}"#);

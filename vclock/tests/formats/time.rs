@@ -34,6 +34,7 @@ fn invalid_clocks_are_rejected() {
     assert!(stamp("[137,145]").is_err_and(|why| why.contains("not canonical")));
     assert!(stamp("[137]").is_err_and(|why| why.contains("does not end")));
     assert!(stamp("[300]").is_err());
+    assert!(stamp("7").is_err_and(|why| why.contains("expected the bytes of")));
     assert!(serde_json::from_str::<BloomClock<6, 2>>("[1,0,0,1,0]").is_err());
     assert!(serde_json::from_str::<BloomClock<6, 2>>("[1,0,0,1,0,0,0]").is_err());
 }

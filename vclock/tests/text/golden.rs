@@ -8,6 +8,7 @@ use quorate_vclock::{
 
 fn has_bytes<T: Wire + PartialEq + core::fmt::Debug>(value: &T, bytes: &[u8]) {
     assert_eq!(value.to_bytes(), bytes, "{value:?}");
+    assert_eq!(value.encoded_len(), bytes.len(), "{value:?}");
     assert_eq!(T::decode(bytes, &Limits::default()).as_ref(), Ok(value));
 }
 
@@ -46,6 +47,7 @@ fn contexts_and_stamps_match_their_golden_bytes() {
     has_bytes(&seen(&[(7, 1), (7, 2), (7, 4), (7, 6)]), &[1, 7, 2, 1, 0, 0b101]);
     // 65 is the first event of the next block, and 193 is two blocks further.
     has_bytes(&seen(&[(7, 65), (7, 193), (9, 2)]), &[2, 7, 0, 2, 1, 1, 2, 1, 2, 0, 1, 0, 1]);
+    has_bytes(&CausalContext::from(VClock::from([([7_u8; 4], 2)])), &[1, 7, 7, 7, 7, 2, 0]);
     has_bytes(&HlcStamp::new(300, 2), &[0xac, 2, 2]);
     has_bytes(&LamportStamp { time: 300, actor: 7_u8 }, &[0xac, 2, 7]);
 }
@@ -87,6 +89,10 @@ fn siblings() -> Siblings<u8, String> {
 fn siblings_and_messages_match_their_golden_bytes() {
     // The writes of 7 have been overwritten; both writes of 9 have values.
     has_bytes(&siblings(), &[2, 7, 2, 0, 2, 2, 2, 0, 1, b'w']);
+    let mut key = Siblings::new();
+    key.update(&VClock::new(), [7_u8; 4], vec![5]).unwrap();
+    has_bytes(&key, &[1, 7, 7, 7, 7, 1, 1, 1, 5]);
+    assert_eq!(refused::<Siblings<u8, Vec<u8>>>(&[2, 7, 1, 0, 9]), (0, Malformed::Count { count: 2 }));
     let message =
         CausalMessage { dot: Dot::new(7_u8, 2).unwrap(), after: VClock::from([(9, 1)]), payload: vec![5, 6] };
     has_bytes(&message, &[7, 2, 1, 9, 1, 2, 5, 6]);

@@ -2,7 +2,7 @@
 
 use quorate_vclock::{
     TextMistake, VClock,
-    shiviz::{Event, Execution, Log, LogError, LogMistake, write_event},
+    shiviz::{Event, Execution, Log, LogError, LogMistake, Rule, write_event},
 };
 
 fn one(text: &str) -> Execution {
@@ -39,6 +39,10 @@ fn a_text_may_have_several_lines_or_none() {
 fn a_text_that_looks_like_a_clock_is_text_where_text_stands() {
     let execution = one("put {\"x\": 1}\na {\"a\":1}\nget {\"x\nb {\"b\":1}\n");
     assert_eq!(told(&execution), events(&[(2, "a:1 put {\"x\": 1}"), (4, "b:1 get {\"x")]));
+
+    for text in ["a group (?<event>.*)", "a group (?<clock>.*)", "a title\n=== x ==="] {
+        assert_eq!(one(&format!("{text}\na {{\"a\":1}}\n")).events[0].text, text);
+    }
 }
 
 #[test]
@@ -58,6 +62,8 @@ fn a_header_determines_the_layout_and_the_delimiter() {
     let labels: Vec<String> =
         delimited.parse::<Log>().unwrap().executions.into_iter().map(|execution| execution.label).collect();
     assert_eq!(labels, ["x", "y"]);
+    let plain = "(?<event>.*)\\n(?<host>\\S*) (?<clock>{.*})\n^--$\nt\na {\"a\":1}\n--\nt\na {\"a\":1}\n";
+    assert_eq!(plain.parse::<Log>().unwrap().executions.len(), 2);
 }
 
 #[test]
@@ -97,6 +103,11 @@ fn events_may_have_one_line_and_a_time() {
 }
 
 #[test]
+fn a_brace_in_a_name_does_not_end_the_clock() {
+    assert_eq!(told(&one(r#"a {"a":1, "}\"}":2} the text"#)), events(&[(1, "a:1 the text")]));
+}
+
+#[test]
 fn executions_are_separated() {
     let log = "=== first run ===\nt\na {\"a\":1}\n\n======\nt\na {\"a\":1}\nu\na {\"a\":2}\n";
     let log: Log = log.parse().unwrap();
@@ -104,6 +115,9 @@ fn executions_are_separated() {
         log.executions.iter().map(|execution| (execution.label.as_str(), execution.events.len())).collect();
     assert_eq!(found, [("first run", 1), ("", 2)]);
     assert!(log.executions.iter().all(|execution| execution.check().is_empty()));
+
+    let clocks_first: Log = "=== x ===\na {\"a\":1}\nt\n=== y ===\na {\"a\":1}\nt\n".parse().unwrap();
+    assert_eq!(clocks_first.executions.len(), 2);
 }
 
 #[test]
@@ -126,7 +140,14 @@ fn errors_have_a_line() {
     assert_eq!(refused("t\na {\"a\":1} t\n"), clock(2, 11, TextMistake::Trailing));
     assert_eq!(refused("a {\"a\":-1}\nt\na {\"a\":2}\nt\n"), clock(1, 8, TextMistake::Counter));
     assert_eq!(refused("a {\"a\":1}\nt\na {\"a\":2, \"a\":2}\nt\n"), clock(3, 11, TextMistake::Twice));
-    assert_eq!(refused("(?<host>.*) (?<event>.*) (?<clock>.*)\n\n"), (1, LogMistake::Expression));
+    for unsupported in [
+        "(?<host>.*) (?<event>.*) (?<clock>.*)",
+        "(?<clock>.*) (?<host>.*) (?<event>.*)",
+        "(?<event>.*) (?<host>.*)\\n(?<clock>.*)",
+        "(?<host>.*)\\n(?<clock>.*) (?<event>.*)",
+    ] {
+        assert_eq!(refused(unsupported), (1, LogMistake::Expression), "{unsupported}");
+    }
     let delimiter = "(?<event>.*)\\n(?<host>\\S*) (?<clock>{.*})\n=+ (?<trace>.*)\n";
     assert_eq!(refused(delimiter), (2, LogMistake::Delimiter));
 }
@@ -159,6 +180,17 @@ fn violations_are_reported_with_their_line() {
             "line 4: the clock knows of line 2, which knows of it"
         ]
     );
+}
+
+#[test]
+fn violations_count_the_events_that_a_clock_includes() {
+    let rule = |last: &str| {
+        let log = format!("\na {{\"a\":1}}\n\na {{\"a\":2}}\n\nb {{\"b\":1, \"a\":2}}\n\n{last}\n");
+        one(&log).check().remove(0).rule
+    };
+    assert!(matches!(rule(r#"b {"b":2, "a":3}"#), Rule::Unmade { known: 3, made: 2, .. }));
+    assert!(matches!(rule(r#"b {"b":2, "a":1}"#), Rule::Forgotten { known: 1, knew: 2, .. }));
+    assert!(matches!(rule(r#"c {"c":1, "b":1, "a":1}"#), Rule::NotMerged { known: 1, knew: 2, .. }));
 }
 
 #[test]

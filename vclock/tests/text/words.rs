@@ -41,6 +41,7 @@ fn forgiving_variants_are_read() {
     assert_eq!(read("{}").as_deref(), Ok("{}"));
     assert_eq!(read("{a:0}").as_deref(), Ok("{}"));
     assert_eq!(read(r#"{"a \"b\"\\\/\n\ud83d\ude00": 3}"#).as_deref(), Ok("{a \"b\"\\/\n😀:3}"));
+    assert_eq!(read(r#"{"\r\t\b\f": 3}"#).as_deref(), Ok("{\r\t\u{8}\u{c}:3}"));
     assert_eq!(read("127.0.0.1:7001 : 3").as_deref(), Ok("{127.0.0.1:7001:3}"));
 }
 
@@ -70,6 +71,7 @@ fn errors_have_a_column() {
         ("{\"a:1}", 2, Quote),
         ("{\"a\\x\":1}", 4, Escape),
         ("{\"\\ud83d\":1}", 3, Escape),
+        ("{\"\\ud83d\\ue000\":1}", 3, Escape),
         ("{\"\\u+123\":1}", 3, Escape),
         ("{\"a\":1\"b\":2}", 7, Comma),
         ("{\"a\" 1}", 6, Colon),
