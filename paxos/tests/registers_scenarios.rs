@@ -9,8 +9,8 @@ use bytes::Bytes;
 use quorate_machine::{Durable, Machine, NodeId, Tag, Time};
 use quorate_paxos::{
     registers::{
-        Answer, Body, Cell, Command, Config, ConfigError, Event, Image, Message, RecoverError, Refusal,
-        Registers, Request, Status,
+        Answer, Body, Cell, Command, Config, ConfigError, Event, Image, Message, Record, RecoverError,
+        Refusal, Registers, Request, Status,
     },
     synod::{Ballot, Vote},
 };
@@ -115,7 +115,11 @@ impl Lab {
         let promised = Ballot { round: ballot.round + 1, ..ballot };
         self.send(5, 1, Body::Answer(Answer::Outdated { ballot, promised }));
         self.in_flight.clear();
+
+        let backoff = self.configs[&1].backoff * (1 << (self.status(1).counters.defeats - 1));
+        let latest = self.net.now() + backoff;
         self.pass();
+        assert!(self.net.now() <= latest, "the backoff at most doubles with each conflict");
     }
 
     /// Crashes a node, and restarts it from its disk.
@@ -329,6 +333,8 @@ pub(crate) fn a_response_to_an_earlier_ballot_does_not_count() {
     }
     assert!(!lab.in_flight.iter().any(|(_, _, message)| is_accept(&message.body)), "{:?}", lab.in_flight);
     lab.send(2, 1, Body::Answer(Answer::Promised { ballot: second, vote: None }));
+    let counters = lab.status(1).counters;
+    assert_eq!((counters.ballots, counters.defeats, counters.late), (2, 1, 2));
     assert!(lab.in_flight.iter().any(|(_, _, message)| is_accept(&message.body)), "{:?}", lab.in_flight);
 }
 
@@ -396,6 +402,11 @@ pub(crate) fn an_acceptor_responds_only_after_its_record_is_durable() {
     lab.send(1, 2, Body::Request(Request::Accept { ballot: ballot(1, 1), cell: Cell::default() }));
     lab.send(3, 2, Body::Request(Request::Read { incarnation: 1, sequence: 1 }));
     assert!(lab.in_flight.is_empty(), "{:?}", lab.in_flight);
+
+    lab.net.delay_disk(NodeId(2), Duration::ZERO);
+    lab.work(Duration::ZERO);
+    let receivers: Vec<_> = lab.in_flight.iter().map(|(_, to, _)| *to).collect();
+    assert_eq!(receivers, [1, 1, 3], "each request has its response");
 }
 
 #[test]
@@ -587,7 +598,8 @@ pub(crate) fn reads_that_wait_share_a_response() {
     lab.deliver_among(&[1, 2, 3]);
     let is_read = |tag| matches!(lab.outcome(tag), Some(Event::Value { version: 1, .. }));
     assert!(reads.into_iter().all(is_read));
-    assert!(lab.status(1).counters.agreed_reads <= 2, "the first one, and all others at once");
+    assert_eq!(lab.status(1).counters.agreed_reads, 2, "the first one, and all others at once");
+    assert_eq!(lab.status(1).outstanding, 0);
 }
 
 #[test]
@@ -736,4 +748,95 @@ pub(crate) fn any_majority_swaps_and_reads() {
         assert!(matches!(outcome, Event::Value { .. }), "{outcome:?}");
         assert_eq!(lab.read(reader, &majority), (version + 1, Some("x".into())));
     }
+}
+
+#[test]
+pub(crate) fn a_request_beyond_the_limits_is_counted_and_ignored() {
+    let request = |key_bytes, round, node, value_bytes| {
+        let cell = Cell { version: 1, value: Some(vec![0; value_bytes].into()), origin: Ballot::ZERO };
+        let body = Body::Request(Request::Accept { ballot: ballot(round, node), cell });
+        let voters = Config::new(NodeId(2), voters(1..=3)).voters_hash();
+        Message { voters, key: vec![0; key_bytes].into(), body }
+    };
+
+    // The columns are the responses, and the counters `nonsense` and `leaps`.
+    for (message, expected) in [
+        (request(1_024, 1 << 40, 2, 4), (1, 0, 0)),
+        (request(1_025, 1, 2, 4), (0, 1, 0)),
+        (request(1, (1 << 40) + 1, 2, 4), (0, 0, 1)),
+        (request(1, 1, 3, 4), (0, 1, 0)),
+        (request(1, 1, 2, 5), (0, 1, 0)),
+    ] {
+        let mut lab = Lab::with(3, |config| config.value_bytes_max = 4);
+        lab.receive(2, 1, message.clone());
+        let counters = lab.status(1).counters;
+        assert_eq!((lab.in_flight.len(), counters.nonsense, counters.leaps), expected, "{message:?}");
+    }
+}
+
+#[test]
+pub(crate) fn a_node_with_too_many_unsynced_records_takes_no_further_work() {
+    let mut lab = Lab::with(3, |config| config.unsynced_max = 2);
+    lab.stop_disk(1);
+    for (round, unsynced) in [(1, 1), (1, 1), (2, 2), (3, 2)] {
+        lab.send(2, 1, Body::Request(Request::Prepare { ballot: ballot(round, 2) }));
+        assert_eq!(lab.status(1).unsynced, unsynced, "one record per promise, in round {round}");
+    }
+
+    lab.submit(1, swap(0, "x"));
+    assert_eq!(prepared(&lab), []);
+    assert_eq!(lab.status(1).counters.busy, 1);
+}
+
+#[test]
+pub(crate) fn an_incarnation_record_that_goes_back_is_rejected() {
+    for (number, rounds) in [(1, 9), (3, 7)] {
+        let mut image = Image { incarnation: 2, rounds: 8, ..Image::default() };
+        assert!(Registers::absorb(&mut image, Record::Incarnation { number, rounds, voters: 0 }).is_err());
+    }
+}
+
+/// The second and the third read share an attempt, which outlasts the second one.
+#[test]
+pub(crate) fn a_read_that_times_out_passes_its_attempt_only_to_reads() {
+    let mut lab = Lab::new(3);
+    let tags = [read(), read(), read(), swap(0, "x")].map(|command| {
+        lab.work(Duration::from_millis(500));
+        lab.submit(1, command)
+    });
+    while lab.outcome(tags[1]).is_none() {
+        lab.pass();
+    }
+
+    lab.deliver_among(&[1, 2, 3]);
+    assert_eq!(lab.outcome(tags[2]), Some(Event::Value { tag: tags[2], version: 0, value: None }));
+    assert_eq!(lab.outcome(tags[3]), Some(Event::Value { tag: tags[3], version: 1, value: Some(text("x")) }));
+    assert_eq!(lab.status(1).outstanding, 0);
+}
+
+/// All values are lost for ten times `resend_after`.
+#[test]
+pub(crate) fn more_than_64_kib_are_retransmitted_singly_and_large_values_with_backoff() {
+    for (swaps, bytes, repeats) in [(2, 30_000, 20..=20), (4, 30_000, 8..=10), (1, 100_000, 1..=4)] {
+        let mut lab = Lab::new(3);
+        for nth in 0..swaps {
+            let key = format!("key {nth}").into();
+            lab.submit(1, Command::Swap { key, version: 0, value: Some(vec![0; bytes].into()) });
+        }
+        lab.deliver(|_, _, body| !is_accept(body));
+        lab.work(Duration::from_secs(1));
+
+        let counters = lab.status(1).counters;
+        assert!(repeats.contains(&counters.repeats), "{swaps} of {bytes} bytes: {counters:?}");
+    }
+}
+
+#[test]
+pub(crate) fn a_node_promises_for_at_most_twice_as_many_registers_as_its_limit() {
+    let mut lab = Lab::with(3, |config| config.registers_max = 1);
+    for key in ["a", "b", "c"].map(text) {
+        let body = Body::Request(Request::Prepare { ballot: ballot(1, 2) });
+        lab.receive(2, 1, Message { voters: lab.status(1).voters, key, body });
+    }
+    assert_eq!((lab.status(1).registers, lab.status(1).counters.full), (2, 1));
 }
