@@ -8,7 +8,10 @@ use std::rc::Rc;
 use bytes::Bytes;
 use quorate_paxos::{
     Durable, Lab, NodeId, Stepper, Time, Voters,
-    log::{Body, Command, Config, ConfigError, Entry, Event, Image, Index, Log, Payload, Progress, Role},
+    log::{
+        Body, Command, Config, ConfigError, Entry, Epoch, Event, Image, Index, Log, LogId, Payload, Progress,
+        Role, Snapshot,
+    },
     registers,
     synod::Ballot,
 };
@@ -78,7 +81,9 @@ fn no_encoded_message_or_record_exceeds_the_limit() {
     let largest = Rc::new(Cell::new(0));
     let measured = largest.clone();
     lab.lose(move |_, _, message| {
-        measured.set(measured.get().max(postcard::to_allocvec(message).unwrap().len()));
+        let encoded = postcard::to_allocvec(message).unwrap().len();
+        assert!(encoded <= message.bytes_bound(), "{message:?} takes {encoded} bytes");
+        measured.set(measured.get().max(encoded));
         false
     });
     for id in up {
@@ -182,5 +187,27 @@ fn joint_voters_with_the_largest_ids_fit_the_size_bound_of_their_entry() {
 
         let encoded = postcard::to_allocvec(&entry).unwrap().len();
         assert!(encoded <= entry.bytes_bound(), "{count} voters take {encoded} bytes");
+    }
+}
+
+#[test]
+fn a_payload_is_empty_only_without_bytes() {
+    assert!(Payload::Data(Bytes::new()).is_empty());
+    assert!(!Payload::Data("a".into()).is_empty());
+}
+
+#[test]
+fn debug_output_has_the_position_and_the_size_of_large_data_but_not_all_its_bytes() {
+    let ballot = Ballot { round: 7, node: NodeId(2) };
+    let data = Bytes::from(vec![b'x'; 1_000]);
+    let epoch = Epoch { since: Index::ZERO, voters: Voters::majority(IDS).unwrap().into() };
+    let snapshot =
+        format!("{:?}", Snapshot::new(LogId { ballot, index: Index(45) }, epoch, vec![data.clone()]));
+    let entry = format!("{:?}", Entry { ballot, payload: Payload::Data(data) });
+
+    assert!(snapshot.contains("45"), "{snapshot}");
+    assert!(format!("{:?}", Payload::Data("short".into())).contains("short"));
+    for text in [snapshot, entry] {
+        assert!(text.contains("7.2") && text.contains("1000") && text.len() < 100, "{text}");
     }
 }

@@ -264,3 +264,45 @@ fn an_effect_has_at_most_128_bytes() {
     let bytes = size_of::<quorate_machine::EffectOf<Log>>();
     assert!(bytes <= 128, "it has {bytes}");
 }
+
+#[test]
+fn each_limit_is_accepted_and_one_beyond_it_is_rejected() {
+    let alone = Config::new(IDS[0], Voters::majority([IDS[0]]).unwrap());
+    let empty = Entry { ballot: Ballot::ZERO, payload: Payload::Data(Bytes::new()) }.bytes_bound();
+    let list_max = alone.batch_bytes_max - Message::OVERHEAD_BYTES - 2 * empty;
+    let bootstraps = |round, index| {
+        let last = LogId { ballot: Ballot { round, node: IDS[0] }, index: Index(index) };
+        alone.bootstrap(last, "state").is_ok()
+    };
+    let commits = |config: Config, commands: Vec<Command>| {
+        let mut lab = Lab::<Log>::new();
+        lab.start(IDS[0], config).unwrap();
+        lab.run(SECOND);
+        for command in commands {
+            lab.submit(IDS[0], command);
+        }
+        lab.run(SECOND);
+        !lab.take_events().iter().any(|(_, event)| matches!(event, Event::Refused { .. }))
+    };
+
+    for excess in [0_u8, 1] {
+        let more = usize::from(excess);
+        let heartbeat = alone.election_timeout / 2 + Duration::from_nanos(excess.into());
+        let list = vec![vec![0; 10_000].into(), vec![0; list_max - 10_000 + more].into()];
+        let proposals = vec![Command::Propose(Bytes::new()); 2 + more];
+        for (limit, is_accepted) in [
+            ("heartbeat", Config { heartbeat, ..alone.clone() }.validate().is_ok()),
+            ("smallest log", Config { log_bytes_max: empty - more, ..alone.clone() }.validate().is_ok()),
+            ("first index", bootstraps(1, (1 << 63) - 1 + u64::from(excess))),
+            ("first round", bootstraps((1 << 31) + u64::from(excess), 1)),
+            (
+                "shortest list",
+                commits(alone.clone(), vec![Command::ProposeAll(vec![Bytes::new(); 1 - more])]),
+            ),
+            ("largest list", commits(alone.clone(), vec![Command::ProposeAll(list)])),
+            ("full log", commits(Config { log_bytes_max: 2 * empty, ..alone.clone() }, proposals)),
+        ] {
+            assert_eq!(is_accepted, excess == 0, "{limit}, exceeded by {excess}");
+        }
+    }
+}

@@ -117,3 +117,13 @@ pub(crate) fn at_most_one_value_is_chosen() {
     assert!(!outcomes.is_empty(), "no value is ever chosen");
     assert!(!depth::is_full() || outcomes == ["blue", "red"].into(), "only {outcomes:?} are ever chosen");
 }
+
+#[test]
+pub(crate) fn a_proposer_has_no_value_before_its_quorum_and_only_one_after_it() {
+    let voters = Voters::majority(IDS).expect("distinct ids");
+    let mut proposer = Proposer::new(Ballot::ZERO.next(IDS[0]));
+    for (id, own, proposed) in [(1, "red", None), (2, "blue", Some(&"blue")), (3, "green", Some(&"blue"))] {
+        proposer.on_promise(&voters, NodeId(id), None);
+        assert_eq!(proposer.propose(&voters, own), proposed);
+    }
+}

@@ -6,7 +6,7 @@ use quorate_machine::{Durable, Machine, Outbox, Time};
 use quorate_paxos::{
     log::{
         Body, Command, Config, ConfigError, Entry, Epoch, Event, Image, Index, Log, LogId, Message, Payload,
-        RecordError, RecoverError, Snapshot, Vote,
+        Record, RecordError, RecoverError, Snapshot, Vote,
     },
     synod::Ballot,
 };
@@ -48,6 +48,7 @@ pub fn a_snapshot_counts_as_committed_regardless_of_the_stored_commit_index() {
         });
         assert!(lab.events(id(1)).iter().any(|event| matches!(event, Event::Restore { .. })));
         assert_eq!(lab.status(id(1)).committed, Index(10));
+        assert!(!lab.events(id(1)).iter().any(|event| matches!(event, Event::Voters { .. })));
     }
 }
 
@@ -57,6 +58,7 @@ pub fn a_node_that_has_voted_in_an_epoch_stays_in_it() {
     let vote = Vote { epoch: Index(1), ballot: BALLOT };
     let lab = alone_with(Image { promised: BALLOT, vote, entries, ..Image::default() });
     assert_eq!(*lab.log(id(1)).voters(), voters(&[1, 4, 5]));
+    assert!(matches!(lab.events(id(1)), [Event::Voters { epoch }, ..] if epoch.since == Index(1)));
 }
 
 #[test]
@@ -97,6 +99,34 @@ fn compacted(snapshot: Option<Snapshot>) -> Image {
     let entries = [Entry { ballot: BALLOT, payload: Payload::Data("kept".into()) }].into();
     let vote = Vote { epoch: Index::ZERO, ballot: BALLOT };
     Image { promised: BALLOT, vote, base: at(5), entries, snapshot, ..Image::default() }
+}
+
+#[test]
+pub fn a_record_that_does_not_follow_from_the_earlier_ones_is_rejected() {
+    let append =
+        |first| Record::Append { first: Index(first), entries: Vec::new().into(), committed: Index(0) };
+    let gap = |first| RecordError::Gap { first: Index(first), base: Index(5), last: Index(6) };
+    let epoch = snapshot(at(5)).epoch;
+    let compact = |last, base| Record::Snapshot {
+        last: at(last),
+        epoch: epoch.clone(),
+        parts: 0,
+        base: at(base),
+        keep: true,
+    };
+
+    for (record, error) in [
+        (Record::Promise(Ballot::ZERO), RecordError::BallotFell { before: BALLOT, found: Ballot::ZERO }),
+        (append(5), gap(5)),
+        (append(8), gap(8)),
+        (Record::Part { part: 1, bytes: "a".into() }, RecordError::PartOutOfOrder { part: 1, before: 0 }),
+        (compact(5, 6), RecordError::Unfit { last: Index(5) }),
+        (compact(7, 7), RecordError::Unfit { last: Index(7) }),
+        (compact(u64::MAX, 6), RecordError::Unfit { last: Index::END }),
+    ] {
+        assert_eq!(Log::absorb(&mut compacted(None), record), Err(error.into()));
+    }
+    assert!(Log::absorb(&mut Image::default(), append(0)).is_err(), "no entry has index 0");
 }
 
 /// Nodes 1 and 2 have elected a leader from compacted logs without a snapshot. Node 3 is down, and has no entries.
