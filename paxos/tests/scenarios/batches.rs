@@ -143,4 +143,5 @@ pub fn a_full_log_asks_for_no_snapshot_while_one_is_written() {
     compact(&mut lab, leader, delivered.0);
     assert_eq!(snapshots(&lab, leader), (0, Index::ZERO));
     assert!(!lab.log(leader).needs_snapshot());
+    assert!(!lab.log(leader).should_compact());
 }

@@ -213,11 +213,12 @@ pub fn a_proposal_ends_in_time_although_a_later_one_gets_a_lower_index() {
         Body::Fetched { .. } => false,
         _ => true,
     });
-    lab.propose(former, "f");
+    let later = lab.propose(former, "f");
     lab.pass(10 * ELECTION);
 
     assert_eq!(lab.applied(leader), ["e", "f"]);
     assert_eq!(tags.map(|tag| outcome(&lab, former, tag)), [Some("unknown"); 4]);
+    assert_eq!(outcome(&lab, former, later), None, "its timeout has not passed");
 }
 
 /// A leader that has stepped down still responds to a forwarded batch, with its new ballot and epoch.

@@ -110,6 +110,15 @@ pub fn a_stored_snapshot_makes_no_joining_node_a_voter() {
     }
 }
 
+#[test]
+pub fn a_joining_node_with_a_snapshot_does_not_become_a_voter_by_listing_itself() {
+    let (mut lab, last) = with_a_lagging_member();
+    lab.join(id(5), &[1]);
+    store(&mut lab, id(5), last, &[1], true);
+    lab.adjust(id(5), |config| config.voters = voters(&[5]));
+    assert!(!decides_alone(&mut lab, id(5)));
+}
+
 /// Node 1 has installed a snapshot and node 2 has taken one, which replaces the record of the initial voters.
 #[test]
 pub fn an_initial_member_with_a_snapshot_ignores_another_list() {
@@ -137,6 +146,7 @@ pub fn contacts_confirm_no_read() {
     let read = lab.net.submit(id(4), Command::Read);
     lab.pass(11 * ELECTION);
     assert_eq!(outcome(&lab, id(4), read), Some("refused"));
+    assert!(lab.status(id(5)).counters.strangers > 0);
 }
 
 /// A member crashes while it writes its first snapshot. It records the initial voters only after that.

@@ -223,7 +223,8 @@ pub fn a_joining_node_gets_no_vote_while_it_is_far_behind() {
         lab.propose(leader, "a");
     }
     lab.pass(ELECTION);
-    lab.net.delay(|_, _, _| Duration::from_millis(10)); // fetching takes 5 s
+    // Fetching takes 5 s, and the voters respond to a probe before the joining node does.
+    lab.net.delay(|from, to, _| Duration::from_millis(if from == id(4) || to == id(4) { 10 } else { 1 }));
     lab.join(id(4), &[others(leader)[0].0]);
     lab.pass(2 * ELECTION);
     assert_eq!(change(&mut lab, leader, &[1, 2, 3, 4]), Some("refused"));

@@ -1,8 +1,13 @@
 //! Orders of messages that random schedules rarely produce. Node 1 of three runs, and the test plays the
 //! others.
 
+use core::time::Duration;
+
 use quorate_paxos::{
-    log::{Body, Command, Entries, Entry, Epoch, Event, Index, LogId, Message, Payload, Role, Vote},
+    log::{
+        Body, Command, Counters, Entries, Entry, Epoch, Event, Index, LogId, Message, Payload, Role, Status,
+        Vote,
+    },
     synod::Ballot,
 };
 
@@ -19,9 +24,34 @@ fn entries(ballots: &[Ballot]) -> Entries {
     ballots.iter().map(|ballot| Entry { ballot: *ballot, payload: Payload::Data("a".into()) }).collect()
 }
 
+const fn message(ballot: Ballot, committed: u64, body: Body) -> Message {
+    Message { epoch: Index::ZERO, ballot, committed: Index(committed), body }
+}
+
 fn receive(lab: &mut Lab, from: u64, ballot: Ballot, committed: u64, body: Body) {
-    lab.net.send(id(from), id(1), Message { epoch: Index::ZERO, ballot, committed: Index(committed), body });
+    lab.net.send(id(from), id(1), message(ballot, committed, body));
     lab.pass(ELECTION / 100);
+}
+
+/// Delivers a message, and returns what node 1 sends to its sender.
+fn exchange(lab: &mut Lab, from: u64, message: Message) -> Vec<Body> {
+    lab.allow(|_, _, _| false);
+    lab.net.send(id(from), id(1), message);
+    lab.pass(ELECTION / 100);
+
+    let responses = lab.net.lost().into_iter().filter(|(_, to, _)| *to == id(from));
+    responses.map(|(_, _, message)| message.body).collect()
+}
+
+const fn fetch(after: u64) -> Body {
+    Body::Fetch { after: Index(after), held: None }
+}
+
+/// A chunk of a snapshot up to an entry of ballot 5.2.
+fn chunk(last: u64, part: u32, parts: u32, bytes: usize) -> Body {
+    let last = LogId { ballot: ballot(5, 2), index: Index(last) };
+    let epoch = Epoch { since: Index::ZERO, voters: voters(&[1, 2, 3]).into() };
+    Body::Part { last, epoch, part, parts, bytes: vec![0; bytes].into() }
 }
 
 fn started() -> Lab {
@@ -111,8 +141,13 @@ pub fn a_higher_vote_outranks_a_longer_log_with_later_entries() {
     assert_eq!(status.vote.ballot, ballot(6, 1));
     assert_eq!(status.committed, Index::ZERO);
 
+    receive(&mut lab, 2, second, 0, Body::Accepted { upto: Index(2) });
+    assert_eq!(lab.status(id(1)).committed, Index::ZERO, "no node can have more than the leader");
     receive(&mut lab, 2, second, 0, Body::Accepted { upto: Index(1) });
     assert_eq!(lab.status(id(1)).committed, Index(1));
+
+    let Counters { leaderships, abdications, truncations, nonsense, .. } = lab.status(id(1)).counters;
+    assert_eq!((leaderships, abdications, truncations, nonsense), (2, 1, 1, 1));
 }
 
 /// The example of a quorum read in `docs/design/log.md`.
@@ -205,21 +240,23 @@ pub fn a_snapshot_that_ends_before_its_epoch_is_ignored() {
     assert_eq!(counters.nonsense, 1);
 }
 
-/// After a restart, the node would be in the earlier epoch again.
-#[test]
-pub fn a_snapshot_of_an_earlier_epoch_is_ignored() {
+fn in_the_second_epoch() -> Lab {
     let mut lab = started();
     let leader = ballot(5, 2);
     let change = Entry { ballot: leader, payload: Payload::Voters(voters(&[1, 2]).into()) };
     let entries = [change].into_iter().collect();
     receive(&mut lab, 2, leader, 1, Body::Accept { prev: LogId::ZERO, entries, found: Index::ZERO });
     assert_eq!(lab.status(id(1)).epoch, Index(1));
+    lab
+}
 
-    let last = LogId { ballot: leader, index: Index(5) };
-    let epoch = Epoch { since: Index::ZERO, voters: voters(&[1, 2, 3]).into() };
-    let body = Body::Part { last, epoch, part: 0, parts: 1, bytes: "a".into() };
-    lab.net.send(id(2), id(1), Message { epoch: Index(1), ballot: leader, committed: last.index, body });
+/// After a restart, the node would be in the earlier epoch again.
+#[test]
+pub fn a_snapshot_of_an_earlier_epoch_is_ignored() {
+    let mut lab = in_the_second_epoch();
+    lab.net.send(id(2), id(1), Message { epoch: Index(1), ..message(ballot(5, 2), 5, chunk(5, 0, 1, 1)) });
     lab.pass(ELECTION / 10);
+    assert_eq!(lab.status(id(1)).counters.nonsense, 1);
 
     lab.crash(id(1));
     lab.start(id(1));
@@ -352,12 +389,13 @@ pub fn a_full_log_fetches_nothing() {
     lab.pass(ELECTION / 10);
 
     assert_eq!(lab.status(id(1)).last.index, Index(5));
+    assert!(!lab.log(id(1)).should_compact(), "it has delivered nothing");
     assert!(!lab.net.lost().iter().any(|(_, _, message)| matches!(message.body, Body::Fetch { .. })));
 }
 
 #[test]
 pub fn forwarding_works_with_an_endless_election_timeout() {
-    let mut lab = Lab::with(&[1], &[1, 2, 3], |config| config.election_timeout = core::time::Duration::MAX);
+    let mut lab = Lab::with(&[1], &[1, 2, 3], |config| config.election_timeout = Duration::MAX);
     lab.pass(ELECTION / 100);
     follow(&mut lab);
 
@@ -366,4 +404,289 @@ pub fn forwarding_works_with_an_endless_election_timeout() {
         lab.pass(20 * ELECTION);
         assert_eq!(outcome(&lab, id(1), tag), Some("unknown"));
     }
+}
+
+#[test]
+pub fn an_ignored_message_changes_only_its_counter() {
+    let leader = ballot(5, 2);
+    let none = Counters::default();
+    let large = Entry { ballot: leader, payload: Payload::Data(vec![0; 2 << 20].into()) };
+    let large = Entries::from(vec![large]);
+    let forward = Body::Forward { incarnation: 1, sequence: 1, entries: entries(&[leader]) };
+    let forwarded = Body::Forwarded { incarnation: 1, sequence: 1, first: None };
+    let end = LogId { ballot: leader, index: Index::END.previous() };
+
+    let nonsense = vec![
+        (2, message(leader, 1, Body::Accept { prev: LogId::ZERO, entries: large.clone(), found: Index(1) })),
+        (2, message(leader, 1, accept_after(end, leader))),
+        (3, message(leader, 1, Body::Fetched { prev: LogId::ZERO, entries: large })),
+        (3, message(leader, 5, chunk(5, 0, 1, 2 << 20))),
+        (3, message(leader, 5, chunk(5, 1, 1, 1))),
+    ];
+    let stale = vec![
+        (3, message(ballot(4, 3), 1, Body::Prepare)),
+        (3, message(ballot(6, 2), 1, Body::Prepare)),
+        (3, message(ballot(4, 1), 1, forward)),
+        (3, message(leader, 1, forwarded.clone())),
+        (3, message(leader, 1, fetched(&[ballot(1, 3), leader]))),
+        (3, message(leader, 1, fetched(&[ballot(1, 2)]))),
+    ];
+    let strangers = vec![(9, message(leader, 1, forwarded.clone())), (9, message(leader, 1, Body::Nudge))];
+    let in_epoch_9 = |body| (3, Message { epoch: Index(9), ..message(leader, 9, body) });
+
+    for (counters, messages) in [
+        (Counters { nonsense: 1, ..none }, nonsense),
+        (Counters { stale: 1, ..none }, stale),
+        (Counters { strangers: 1, ..none }, strangers),
+        (Counters { other_epochs: 1, ..none }, vec![in_epoch_9(forwarded), in_epoch_9(Body::Commit)]),
+        (Counters { sticky: 1, ..none }, vec![(3, message(ballot(6, 3), 1, Body::Prepare))]),
+    ] {
+        for (nth, (from, message)) in messages.into_iter().enumerate() {
+            let mut lab = started();
+            follow(&mut lab);
+            receive(&mut lab, 2, leader, 1, Body::Commit);
+            let before = lab.status(id(1));
+
+            exchange(&mut lab, from, message);
+            assert_eq!(lab.status(id(1)), Status { counters, ..before }, "message {nth}");
+        }
+    }
+}
+
+/// Its uncommitted entry is known to match only the log of its leader, node 2.
+#[test]
+pub fn a_follower_responds_once_and_fetches_only_what_it_lacks() {
+    let leader = ballot(5, 2);
+    let vote = Vote { epoch: Index::ZERO, ballot: leader };
+    let held = LogId { ballot: ballot(1, 3), index: Index(1) };
+    for (from, epoch, request, response) in [
+        (2, 0, Body::Prepare, Some(Body::Promised { vote, last: Index(1) })),
+        (2, 0, Body::Ask, Some(Body::Answered { free: true })),
+        (3, 0, Body::Ask, Some(Body::Answered { free: false })),
+        (2, 0, accept_after(held, leader), Some(Body::Accepted { upto: Index(2) })),
+        (2, 0, accept_after(LogId { ballot: leader, ..held }, leader), Some(fetch(1))),
+        (3, 0, fetch(9), None),
+        (3, 9, Body::Fetch { after: Index(9), held: Some((LogId::ZERO, 0)) }, Some(fetch(0))),
+    ] {
+        let mut lab = started();
+        follow(&mut lab);
+        let request = Message { epoch: Index(epoch), ..message(leader, 9, request) };
+        assert_eq!(exchange(&mut lab, from, request.clone()), response.as_slice(), "{request:?}");
+    }
+}
+
+/// Otherwise the node with the longest of the random timeouts would delay each failover.
+#[test]
+pub fn a_follower_grants_a_pre_vote_once_its_leader_is_unresponsive_for_the_election_timeout() {
+    let mut lab = started();
+    follow(&mut lab);
+    lab.pass(ELECTION / 100 * 98);
+    for free in [false, true] {
+        let responses = exchange(&mut lab, 3, message(ballot(5, 2), 0, Body::Ask));
+        assert!(responses.contains(&Body::Answered { free }), "{responses:?}");
+    }
+}
+
+#[test]
+pub fn a_node_without_a_leader_fetches_from_one_node_at_a_time() {
+    let old = ballot(1, 3);
+    let mut lab = Lab::with(&[1], &[1, 2, 3], |config| config.election_timeout = 10 * ELECTION);
+    for (pause, from, committed, body, expected, why) in [
+        (Duration::ZERO, 2, 0, Body::Nudge, None, "node 2 has nothing new"),
+        (Duration::ZERO, 2, 9, Body::Nudge, Some(fetch(0)), "node 2 is ahead"),
+        (Duration::ZERO, 2, 9, Body::Nudge, None, "the response is not overdue"),
+        (Duration::ZERO, 2, 9, fetched(&[old]), Some(fetch(1)), "node 2 has more"),
+        (Duration::ZERO, 3, 9, Body::Nudge, None, "node 2 is sending"),
+        (ELECTION, 2, 9, fetched(&[old]), Some(fetch(1)), "the response is overdue"),
+        (Duration::ZERO, 3, 9, Body::Nudge, Some(fetch(1)), "a duplicate is no progress"),
+    ] {
+        lab.pass(pause);
+        assert_eq!(exchange(&mut lab, from, message(old, committed, body)), expected.as_slice(), "{why}");
+    }
+}
+
+/// Node 2 has sent two of three chunks, an election timeout apart. Then a snapshot of one chunk arrives.
+#[test]
+pub fn a_transfer_is_replaced_only_if_its_sender_is_unresponsive_or_has_dropped_a_snapshot() {
+    let leader = ballot(5, 2);
+    for (second, pause, from, last, installs) in [
+        (chunk(5, 1, 3, 1), 2 * ELECTION, 3, 7, 0),
+        (chunk(5, 1, 3, 1), 3 * ELECTION, 3, 7, 1),
+        (chunk(5, 1, 3, 1), Duration::ZERO, 2, 4, 0),
+        (chunk(5, 1, 3, 1), Duration::ZERO, 2, 7, 1),
+        (chunk(6, 0, 3, 1), Duration::ZERO, 3, 7, 1),
+    ] {
+        let mut lab = started();
+        receive(&mut lab, 2, leader, 9, chunk(5, 0, 3, 1));
+        lab.pass(ELECTION);
+        receive(&mut lab, 2, leader, 9, second);
+        lab.pass(pause);
+
+        receive(&mut lab, from, leader, 9, chunk(last, 0, 1, 1));
+        assert_eq!(lab.status(id(1)).counters.installs, installs, "{last} from {from} after {pause:?}");
+    }
+}
+
+/// A membership change waits for a joining node that is up but behind.
+#[test]
+pub fn a_joining_node_reports_that_it_lacks_the_requested_entries() {
+    let mut lab = Lab::with(&[1], &[2, 3], |_| {});
+    receive(&mut lab, 2, ballot(5, 2), 1, fetched(&[ballot(5, 2)]));
+    for after in 0..3 {
+        let responses = exchange(&mut lab, 3, message(ballot(5, 2), 2, fetch(after)));
+        assert_eq!(responses.contains(&Body::Nudge), after > 1, "after {after}");
+    }
+}
+
+#[test]
+pub fn an_installed_snapshot_keeps_a_later_membership_change() {
+    let mut lab = started();
+    let leader = ballot(5, 2);
+    let payloads = [Payload::Data("a".into()), Payload::Voters(voters(&[1, 2]).into())];
+    let entries = payloads.into_iter().map(|payload| Entry { ballot: leader, payload }).collect();
+    receive(&mut lab, 2, leader, 0, Body::Accept { prev: LogId::ZERO, entries, found: Index::ZERO });
+    receive(&mut lab, 3, leader, 1, chunk(1, 0, 1, 1));
+    receive(&mut lab, 2, leader, 2, Body::Commit);
+    assert_eq!(*lab.log(id(1)).voters(), voters(&[1, 2]));
+}
+
+#[test]
+pub fn a_leader_sends_no_more_than_its_window() {
+    let mut lab = Lab::with(&[1], &[1, 2, 3], |config| {
+        config.batch_entries_max = 1;
+        config.inflight_bytes_max = entries(&[Ballot::ZERO; 2]).bytes_bound();
+    });
+    let own = campaign(&mut lab, ballot(1, 3));
+    receive(&mut lab, 2, own, 0, Body::Promised { vote: Vote::default(), last: Index::ZERO });
+    for _ in 0..3 {
+        lab.propose(id(1), "a");
+    }
+    lab.pass(ELECTION / 100);
+
+    let missing = Body::AnsweredRead { incarnation: 0, sequence: u64::MAX - 1, upto: Index(2) };
+    for request in [message(own, 0, fetch(3)), message(ballot(1, 1), 0, missing)] {
+        assert_eq!(exchange(&mut lab, 2, request.clone()), [], "{request:?}");
+    }
+
+    let sent = exchange(&mut lab, 2, message(own, 0, Body::Accepted { upto: Index(1) }));
+    let prev = LogId { ballot: own, index: Index(2) };
+    assert_eq!(sent, [Body::Accept { prev, entries: entries(&[own]), found: Index::ZERO }]);
+    assert_eq!(exchange(&mut lab, 2, message(own, 1, fetch(3))), [], "that accept had the commit index");
+}
+
+fn heartbeat() -> Message {
+    message(ballot(5, 2), 0, Body::Accept { prev: LogId::ZERO, entries: Entries::new(), found: Index(1) })
+}
+
+#[test]
+pub fn a_read_asks_again_only_if_its_entries_are_overdue() {
+    for (upto, pause, asks) in [(2, ELECTION / 2, true), (2, Duration::ZERO, false), (1, ELECTION / 2, false)]
+    {
+        let mut lab = started();
+        follow(&mut lab);
+        lab.net.submit(id(1), Command::Read);
+        lab.pass(ELECTION / 100);
+        let response = Body::AnsweredRead { incarnation: 1, sequence: 1, upto: Index(upto) };
+        receive(&mut lab, 3, ballot(5, 2), 0, response);
+        lab.pass(pause);
+
+        let sent = exchange(&mut lab, 2, heartbeat());
+        let query = Body::AskRead { incarnation: 1, sequence: 2 };
+        assert_eq!(sent.contains(&query), asks, "up to {upto}, after {pause:?}");
+    }
+}
+
+#[test]
+pub fn a_large_batch_is_forwarded_again_unless_it_is_known_to_be_in_transit() {
+    for (is_link_slow, has_keepalive) in [(false, false), (false, true), (true, false)] {
+        let mut lab = started();
+        follow(&mut lab);
+        if is_link_slow {
+            lab.net.submit(id(1), Command::Propose(vec![7; 100_000].into()));
+            lab.pass(ELECTION / 2);
+            receive(
+                &mut lab,
+                2,
+                ballot(5, 2),
+                0,
+                Body::Forwarded { incarnation: 1, sequence: 1, first: None },
+            );
+        }
+
+        lab.net.submit(id(1), Command::Propose(vec![7; 100_000].into()));
+        lab.pass(ELECTION / 3);
+        if has_keepalive {
+            receive(&mut lab, 2, ballot(5, 2), 0, Body::Nudge);
+        }
+
+        let sent = exchange(&mut lab, 2, heartbeat());
+        let is_resent = sent.iter().any(|body| matches!(body, Body::Forward { .. }));
+        assert_eq!(is_resent, !is_link_slow && !has_keepalive, "on a slow link: {is_link_slow}");
+    }
+}
+
+/// The next leader may never fill that index.
+#[test]
+pub fn a_proposal_that_a_former_leader_has_not_replicated_ends_as_unknown_immediately() {
+    let mut lab = started();
+    follow(&mut lab);
+    let tag = lab.propose(id(1), "b");
+    lab.pass(ELECTION / 100);
+    exchange(&mut lab, 3, Message { ballot: ballot(6, 3), ..heartbeat() });
+
+    let response = Body::Forwarded { incarnation: 1, sequence: 1, first: Some(Index(2)) };
+    receive(&mut lab, 2, ballot(5, 2), 0, response);
+    assert_eq!(outcome(&lab, id(1), tag), Some("unknown"));
+}
+
+#[test]
+pub fn a_compaction_waits_for_committed_entries_but_not_for_uncommitted_ones() {
+    let mut lab = Lab::with(&[1], &[1, 2, 3], |config| {
+        config.log_bytes_max = entries(&[Ballot::ZERO; 4]).bytes_bound();
+        config.batch_entries_max = 1;
+    });
+    let leader = ballot(5, 2);
+    let accept = Body::Accept { prev: LogId::ZERO, entries: entries(&[leader; 8]), found: Index::ZERO };
+    receive(&mut lab, 2, leader, 3, accept);
+    assert!(lab.log(id(1)).should_compact());
+
+    lab.net.send(id(2), id(1), message(leader, 8, Body::Commit));
+    lab.net.next_event(ELECTION);
+    assert!(!lab.log(id(1)).should_compact(), "half of the log is about to be delivered");
+}
+
+#[test]
+pub fn a_candidate_retransmits_its_requests_and_compares_only_with_the_log_that_it_adopts() {
+    let mut lab = started();
+    let own = campaign(&mut lab, ballot(5, 2));
+    lab.net.lost();
+    lab.pass(ELECTION / 5);
+    assert!(lab.net.lost().iter().any(|(_, _, message)| message.body == Body::Prepare));
+
+    let vote = Vote { epoch: Index::ZERO, ballot: ballot(5, 2) };
+    receive(&mut lab, 2, own, 0, Body::Promised { vote, last: Index(2) });
+    assert_eq!(exchange(&mut lab, 2, message(own, 0, fetched(&[vote.ballot]))), [fetch(1)]);
+    lab.pass(ELECTION / 2);
+    assert!(lab.net.lost().iter().any(|(_, _, message)| message.body == fetch(1)));
+
+    assert_eq!(exchange(&mut lab, 3, Message { epoch: Index(9), ..message(own, 9, fetch(9)) }), [fetch(0)]);
+}
+
+/// No heartbeat reminds it. The request follows the last chunk, or is for the missing one.
+#[test]
+pub fn a_joining_node_retransmits_its_request_before_an_election_timeout() {
+    for parts in [1, 2] {
+        let mut lab = Lab::with(&[1], &[2, 3], |_| {});
+        exchange(&mut lab, 2, message(ballot(5, 2), 9, chunk(5, 0, parts, 1)));
+        lab.pass(ELECTION / 2);
+        assert!(matches!(lab.net.lost()[..], [(_, _, Message { body: Body::Fetch { .. }, .. })]), "{parts}");
+    }
+}
+
+/// The sender of a request is behind, and waits in vain.
+#[test]
+pub fn only_a_request_of_an_earlier_epoch_gets_a_response() {
+    let mut lab = in_the_second_epoch();
+    assert_eq!(exchange(&mut lab, 3, message(ballot(5, 2), 0, Body::Ask)), [Body::Nudge]);
+    assert_eq!(exchange(&mut lab, 3, message(ballot(5, 2), 0, Body::Nudge)), []);
 }

@@ -36,7 +36,8 @@ pub fn a_read_does_not_wait_for_the_entries_of_a_deposed_leader() {
 #[test]
 pub fn a_single_read_leaves_no_wake_due() {
     let mut lab = Lab::new(3);
-    lab.elect();
+    let leader = lab.elect();
+    lab.propose(leader, "a");
 
     for reader in [1, 2, 3].map(id) {
         lab.pass(ELECTION);
