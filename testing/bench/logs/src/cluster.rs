@@ -33,6 +33,10 @@ pub trait Cluster {
     }
     /// The number of delivered messages.
     fn messages(&self) -> u64;
+    /// The number of bytes of all messages and records that were encoded.
+    fn encoded_bytes(&self) -> u64 {
+        0
+    }
 }
 
 /// A payload of `len` bytes; its clones share them.

@@ -3,7 +3,7 @@
 use core::{fmt, str::FromStr};
 
 use crate::{
-    Cluster, Operation,
+    Cluster, Framing, Operation,
     cluster::Submitting,
     noraft::Noraft,
     omnipaxos::Omnipaxos,
@@ -71,6 +71,21 @@ impl Engine {
             Self::RaftIoList => Box::new(RaftIo::new(payload_bytes, Submitting::AsList)),
             Self::Omnipaxos => Box::new(Omnipaxos::new(payload_bytes, batch)),
             Self::Noraft => Box::new(Noraft::new()),
+        }
+    }
+
+    /// A cluster with a leader that encodes its messages and records. `None` if the engine's driver cannot.
+    pub fn encoding_cluster(self, payload_bytes: usize, framing: Framing) -> Option<Box<dyn Cluster>> {
+        if self == Self::QuorateNode {
+            Some(Box::new(QuorateNode::new(payload_bytes, Submitting::Singly).encoding(framing)))
+        } else if self == Self::QuoratePaxos {
+            Some(Box::new(QuoratePaxos::new(payload_bytes, Submitting::Singly).encoding(framing)))
+        } else if self == Self::QuoratePair {
+            Some(Box::new(QuoratePair::new(payload_bytes, Submitting::Singly).encoding(framing)))
+        } else if self == Self::RaftRsTuned {
+            Some(Box::new(Tikv::new(payload_bytes, Tuning::Batches).encoding(framing)))
+        } else {
+            None
         }
     }
 

@@ -1,8 +1,9 @@
 //! Compares Raft and Paxos with other crates: three nodes in one thread. Messages are passed by value,
-//! without serialization.
+//! or encoded if the cluster has a [`Framing`].
 #![forbid(unsafe_code)]
 
 mod applied;
+mod case;
 mod cluster;
 mod engine;
 mod noraft;
@@ -15,12 +16,15 @@ mod quorate_paxos;
 mod raft_io;
 mod served;
 mod tikv;
+mod wire;
 mod workload;
 
 pub use crate::{
     applied::Applied,
+    case::Case,
     cluster::{Cluster, KEEP, NODES},
     engine::Engine,
     served::Served,
+    wire::Framing,
     workload::{Operation, Workload},
 };

@@ -3,13 +3,14 @@
 use core::{mem, ops::Range};
 
 use bytes::Bytes;
+use protobuf::{CodedOutputStream, Message as _};
 use raft::{
-    Config, RawNode, StateRole,
+    Config, RawNode, Ready, StateRole,
     eraftpb::{Entry, Message, MessageType},
     storage::MemStorage,
 };
 
-use crate::{Applied, Cluster, KEEP, NODES, Served, cluster::payload};
+use crate::{Applied, Cluster, Framing, KEEP, NODES, Served, cluster::payload, wire::Wire};
 
 /// The configuration, and how proposals and reads are submitted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -30,6 +31,8 @@ pub(crate) struct Tikv {
     reads_per_request: u64,
     served: Served,
     messages: u64,
+    /// `None` if messages are passed by value, and nothing is encoded for a disk.
+    wire: Option<Wire>,
 }
 
 struct Node {
@@ -49,12 +52,18 @@ impl Tikv {
             reads_per_request: 1,
             served: Served::default(),
             messages: 0,
+            wire: None,
         };
         cluster.nodes[0].raft.campaign().expect("a voter may campaign");
         cluster.deliver_all();
         cluster.settle();
         assert_eq!(cluster.nodes[0].raft.raft.state, StateRole::Leader, "the first node is not the leader");
         cluster
+    }
+
+    /// From now on, messages and what a `Ready` must store are encoded with protobuf.
+    pub(crate) fn encoding(self, framing: Framing) -> Self {
+        Self { wire: Some(Wire::new(framing)), ..self }
     }
 
     /// One turn of the event loop in the crate's documentation. Returns whether there was anything to do.
@@ -69,6 +78,12 @@ impl Tikv {
         for state in ready.read_states() {
             let id = u64::from_le_bytes(state.request_ctx[..].try_into().expect("the context is an id"));
             self.served.serve(id..id + self.reads_per_request, state.index, node.last);
+        }
+        // A new commit index alone need not reach the disk.
+        if let Some(wire) = &mut self.wire
+            && ready.must_sync()
+        {
+            wire.store(|body| encode_record(&ready, body).expect("a record"));
         }
         if !ready.entries().is_empty() {
             node.storage.wl().append(ready.entries()).expect("entries continue the log");
@@ -86,13 +101,30 @@ impl Tikv {
         node.apply(light.take_committed_entries());
         node.raft.advance_apply();
 
-        for message in messages.into_iter().chain(persisted).chain(light.take_messages()) {
+        for mut message in messages.into_iter().chain(persisted).chain(light.take_messages()) {
+            if let Some(wire) = &mut self.wire {
+                let bytes = wire.send(|body| message.write_to_vec(body).expect("a message"));
+                // The decoded entries share the received bytes.
+                message = Message::parse_from_carllerche_bytes(&bytes).expect("the bytes of a message");
+            }
             self.messages += 1;
             let to = usize::try_from(message.to - 1).expect("one of three");
             self.nodes[to].raft.step(message).expect("a message of a peer");
         }
         true
     }
+}
+
+/// Encodes the new entries and the hard state as one record.
+fn encode_record(ready: &Ready, body: &mut Vec<u8>) -> protobuf::ProtobufResult<()> {
+    let mut stream = CodedOutputStream::vec(body);
+    for entry in ready.entries() {
+        entry.write_length_delimited_to(&mut stream)?;
+    }
+    if let Some(state) = ready.hs() {
+        state.write_length_delimited_to(&mut stream)?;
+    }
+    stream.flush()
 }
 
 impl Node {
@@ -182,5 +214,9 @@ impl Cluster for Tikv {
 
     fn messages(&self) -> u64 {
         self.messages
+    }
+
+    fn encoded_bytes(&self) -> u64 {
+        self.wire.as_ref().map_or(0, Wire::bytes)
     }
 }

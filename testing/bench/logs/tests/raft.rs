@@ -2,7 +2,7 @@
 
 use core::{mem, ops::Range};
 
-use quorate_bench_logs::{Applied, Cluster, Engine, NODES, Operation, Served, Workload};
+use quorate_bench_logs::{Applied, Cluster, Engine, Framing, NODES, Operation, Served, Workload};
 
 #[test]
 fn every_engine_applies_everything_on_all_nodes() {
@@ -26,6 +26,19 @@ fn payloads_reach_every_application() {
         Workload { operation: Operation::Writes, batch: 2, count: 10 }.run(&mut *cluster);
         for applied in cluster.applied() {
             assert_eq!(applied.sum, 10 * (7 + 100), "{engine}");
+        }
+    }
+}
+
+#[test]
+fn an_encoded_payload_is_sent_twice_and_stored_three_times() {
+    for engine in [Engine::QuorateNode, Engine::QuoratePair, Engine::QuoratePaxos, Engine::RaftRsTuned] {
+        for framing in [Framing::Plain, Framing::Checksums] {
+            let mut cluster = engine.encoding_cluster(10_000, framing).expect("the driver encodes");
+            Workload { operation: Operation::Writes, batch: 2, count: 10 }.run(&mut *cluster);
+
+            assert_eq!(cluster.applied()[0].sum, 10 * (7 + 10_000), "{engine}");
+            assert_eq!(cluster.encoded_bytes() / (10 * 10_000), 5, "{engine}");
         }
     }
 }

@@ -1,21 +1,17 @@
-//! Runs one cluster, to count its instructions or to profile it: `raft_cluster ENGINE writes|reads BATCH COUNT`.
+//! Runs a number of operations on one cluster, to count its instructions or to profile it.
 
 use std::{env, error::Error};
 
-use quorate_bench_logs::{Engine, Workload};
+use quorate_bench_logs::{Case, Workload};
 
 fn main() -> Result<(), Box<dyn Error>> {
     let arguments: Vec<String> = env::args().skip(1).collect();
-    let [engine, operation, batch, count] = arguments.as_slice() else {
-        return Err("usage: raft_cluster ENGINE writes|reads BATCH COUNT".into());
+    let Some((count, case)) = arguments.split_first() else {
+        return Err(format!("usage: raft_cluster COUNT {}", Case::USAGE).into());
     };
-    let engine: Engine = engine.parse()?;
-    let workload = Workload { operation: operation.parse()?, batch: batch.parse()?, count: count.parse()? };
-    if !engine.supports(workload.operation) {
-        return Err(format!("{engine} has no {operation}").into());
-    }
 
-    let mut cluster = engine.cluster(workload.batch, 256);
-    workload.run(&mut *cluster);
+    let count = count.parse()?;
+    let Case { mut cluster, operation, batch } = Case::parse(case)?;
+    Workload { operation, batch, count }.run(&mut *cluster);
     Ok(())
 }
