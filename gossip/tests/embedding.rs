@@ -263,8 +263,8 @@ pub(crate) fn each_page_of_keys_is_sent_once_despite_jitter() {
 /// The table of a large group never matches if it is full, or while members keep writing.
 #[test]
 pub(crate) fn a_comparison_continues_only_while_it_finds_members() {
-    for (finds, rounds) in [(true, 20), (false, 1)] {
-        let mut node = node_among(lan(), 1);
+    for (others, finds, rounds) in [(1, true, 20), (1, false, 1), (300, false, 2)] {
+        let mut node = node_among(lan(), others);
         sent_at(&mut node, 0);
         for round in 0..20 {
             let found = claim(if finds { 3 + round } else { 2 }, round, "address");

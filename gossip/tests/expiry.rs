@@ -17,7 +17,7 @@ const PUBLISHER: NodeId = NodeId(1);
 /// A node whose timers never run.
 #[derive(Clone)]
 pub(crate) struct Peer {
-    gossip: Gossip,
+    pub(crate) gossip: Gossip,
     now: Time,
     /// Its latest request for keys.
     want: Option<Message>,
@@ -320,7 +320,7 @@ pub(crate) fn a_member_never_goes_back_to_an_older_state() {
 /// The key's latest tombstone is on a later page than the version from which the keys are visible again.
 #[test]
 pub(crate) fn a_deleted_value_does_not_return_while_its_key_is_reused() {
-    for losses in 1..=2 {
+    for (losses, refutes) in [(1, false), (2, false), (1, true)] {
         let [mut publisher, mut member, mut stale] = Peer::group(2_600);
         publisher.set(&["url", "job"], Some(1));
         stale.fetch_all(&mut publisher);
@@ -330,6 +330,12 @@ pub(crate) fn a_deleted_value_does_not_return_while_its_key_is_reused() {
         member.take_changes();
         for _ in 0..losses {
             member.lose(publisher.ping().sender, &mut stale);
+            if refutes {
+                // The publisher returns with a higher version, but unchanged keys.
+                let pong = member.receive(publisher.ping()).remove(0);
+                publisher.receive(pong);
+                member.receive(publisher.ping());
+            }
             publisher.set(&["x"], Some(1));
             member.receive(publisher.ping());
         }
@@ -566,5 +572,39 @@ pub(crate) fn members_report_only_changes_that_the_publisher_made() {
             }
             peers[at] = member;
         }
+    }
+}
+
+#[test]
+fn a_duplicate_page_and_a_request_for_no_change_get_no_response() {
+    let [mut publisher, mut member, _] = Peer::group(2_600);
+    publisher.set(&["a", "b"], Some(700));
+    member.receive(publisher.ping());
+    let page = publisher.page_for(&member).expect("a page");
+    member.receive(page.clone());
+
+    assert_eq!(member.receive(page), []);
+    let want = Message { body: Body::Want { node: PUBLISHER, after: 1 }, ..publisher.ping() };
+    assert_eq!(member.receive(want), []);
+}
+
+#[test]
+fn a_member_sends_the_claim_of_the_publisher_in_a_page_only_with_a_watermark() {
+    for has_watermark in [false, true] {
+        let [mut publisher, mut member, mut third] = Peer::group(1_000);
+        if has_watermark {
+            publisher.expire();
+        }
+        // The member serves keys even if it had to fetch them again.
+        publisher.set(&["url"], Some(1));
+        member.fetch_all(&mut publisher);
+        member.lose(publisher.ping().sender, &mut third);
+        let after = publisher.gossip.summary().version.number;
+        publisher.set(&["a"], Some(200));
+        member.fetch_all(&mut publisher);
+
+        let sent = member.receive(Message { body: Body::Want { node: PUBLISHER, after }, ..third.ping() });
+        assert!(matches!(sent[0].body, Body::Keys { .. }), "{sent:?}");
+        assert_eq!(sent[0].claims.len(), usize::from(has_watermark));
     }
 }

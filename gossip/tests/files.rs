@@ -34,7 +34,9 @@ fn settings_survive_a_round_trip() {
             .indirect_probes(0)
             .suspicion_multiplier(9)
             .tombstone_ttl(Duration::from_millis(1_500))
+            .configure(|config| config.probe_timeout = config.probe_every / 2)
             .configure(|config| config.forget_after /= 2);
+        assert_eq!(builder.config().validate(), Ok(()), "the timeout may be half of the interval");
         let json = serde_json::to_string(&builder).unwrap();
         assert_eq!(json.contains(r#""address":"a:1""#), address == b"a:1");
         assert_eq!(serde_json::from_str::<Builder>(&json).unwrap(), builder);

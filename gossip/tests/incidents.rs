@@ -1,12 +1,12 @@
 //! The rules for what happens to large and old groups: verdicts from behind a partition, returning members,
 //! steady writes, crashes during broadcasts, mass failures and broken links. Each is shown in a small group.
 
-use core::time::Duration;
-use std::collections::BTreeSet;
+use core::{hash::Hasher, time::Duration};
+use std::{collections::BTreeSet, hash::DefaultHasher};
 
 use quorate_gossip::{
-    Body, Builder, Claim, Command, Effect, Errand, Event, Gossip, Lab, Message, NodeId, Refusal, Status,
-    Stepper, Time, Why,
+    Body, Builder, Claim, Command, Effect, Errand, Event, Gossip, Lab, Machine, Message, NodeId, Refusal,
+    Status, Stepper, Time, Why,
 };
 
 use super::embedding::{claim, lab, lan, node_among, receive, sent_at};
@@ -30,10 +30,21 @@ fn receive_at(node: &mut Stepper<Gossip>, millis: u64, body: Body, claims: Vec<C
     node.receive(at(millis), NodeId(2), Message { sender: up(2), sum: 0, body, claims });
 }
 
+/// Delivers a message from a member that has the same table.
+fn receive_from(node: &mut Stepper<Gossip>, millis: u64, id: u64, body: Body) {
+    let sum = node.machine().summary().sum;
+    node.receive(at(millis), NodeId(id), Message { sender: up(id), sum, body, claims: Vec::new() });
+}
+
+/// The messages that the node sends at this time, with their receivers.
+fn sent_to(node: &mut Stepper<Gossip>, millis: u64) -> Vec<(u64, Message)> {
+    let send = |effect| if let Effect::Send { to, message } = effect { Some((to.0, message)) } else { None };
+    core::iter::from_fn(|| node.poll(at(millis))).filter_map(send).collect()
+}
+
 /// Delivers a message from node 2 with the node's own checksum.
 fn agree_at(node: &mut Stepper<Gossip>, millis: u64) {
-    let sum = node.machine().summary().sum;
-    node.receive(at(millis), NodeId(2), Message { sender: up(2), sum, body: Body::News, claims: Vec::new() });
+    receive_from(node, millis, 2, Body::News);
 }
 
 /// A node that has finished joining a group with this many other members.
@@ -80,6 +91,9 @@ pub(crate) fn a_member_has_time_to_refute_the_verdict_of_another_one() {
 
     let gone = Event::Gone { id: NodeId(3), why: Why::Silent { by: NodeId(9) } };
     assert_eq!(first_departure(&mut node, 0..60_000), Some((2_600, gone)));
+
+    let mut gossip = sent_at(&mut node, 2_800).into_iter().filter(|message| message.body == Body::News);
+    assert!(gossip.any(|message| message.claims == [with_status(3, Status::Down)]), "it passes that on");
 }
 
 /// The suspicion is not confirmed, so this node would wait six times as long for a verdict of its own.
@@ -126,12 +140,16 @@ pub(crate) fn the_target_of_a_failed_probe_is_the_first_to_learn_of_the_suspicio
 /// Members before 0.1.5 would accept them without a ping of their own.
 #[test]
 pub(crate) fn an_isolated_node_gossips_none_of_its_verdicts() {
-    let mut node = member_among(8);
-    for now in (0..120_000).step_by(100) {
-        let gossip = sent_at(&mut node, now).into_iter().filter(|message| message.body == Body::News);
-        assert!(gossip.flat_map(|message| message.claims).all(|claim| claim.status != Status::Down));
+    // Without indirect probes, its local health stays good.
+    for indirect_probes in [3, 0] {
+        let mut node = node_among(lan().indirect_probes(indirect_probes), 8);
+        agree_at(&mut node, 0);
+        for now in (0..120_000).step_by(100) {
+            let gossip = sent_at(&mut node, now).into_iter().filter(|message| message.body == Body::News);
+            assert!(gossip.flat_map(|message| message.claims).all(|claim| claim.status != Status::Down));
+        }
+        assert_eq!(node.machine().summary().gone, 8);
     }
-    assert_eq!(node.machine().summary().gone, 8);
 }
 
 #[test]
@@ -179,7 +197,7 @@ pub(crate) fn a_node_that_was_frozen_passes_on_only_members_of_which_it_has_new_
     // These messages have waited in its socket.
     agree_at(&mut node, 60_000);
     receive_at(&mut node, 60_000, Body::News, vec![claim(3, 1, "address"), up(20)]);
-    assert_eq!(vouches_for(&mut node, 60_000), [1].into());
+    assert_eq!(vouches_for(&mut node, 60_200), [1].into());
 
     receive_at(&mut node, 60_400, Body::News, vec![claim(4, 1, "address")]);
     assert_eq!(vouches_for(&mut node, 60_400), [1, 2, 4].into());
@@ -213,12 +231,7 @@ pub(crate) fn one_member_is_sent_every_update() {
         sent_at(&mut node, 0);
         node.submit(Time::ZERO, Command::Set { key: "key".into(), value: Some("value".into()) });
 
-        let mut receivers = BTreeSet::new();
-        while let Some(effect) = node.poll(at(200)) {
-            if let Effect::Send { to, .. } = effect {
-                receivers.insert(to);
-            }
-        }
+        let receivers: BTreeSet<_> = sent_to(&mut node, 200).into_iter().map(|(to, _)| NodeId(to)).collect();
         informed.retain(|id| receivers.contains(id));
     }
     assert_eq!(informed.len(), 1);
@@ -246,13 +259,9 @@ pub(crate) fn the_publisher_is_asked_for_keys_that_another_member_has_not_sent()
         receive(&mut node, up(2), Body::News, vec![Claim { keys: 1, ..claim(3, 1, "address") }]);
         sent_at(&mut node, 0);
 
-        let mut asked = Vec::new();
-        while let Some(effect) = node.poll(at(300)) {
-            if let Effect::Send { to, message: Message { body: Body::Want { .. }, .. } } = effect {
-                asked.push(to);
-            }
-        }
-        assert_eq!(asked, [NodeId(3)]);
+        let mut asked = sent_to(&mut node, 300);
+        asked.retain(|(_, message)| matches!(message.body, Body::Want { .. }));
+        assert!(matches!(asked[..], [(3, _)]), "{asked:?}");
     }
 }
 
@@ -322,7 +331,8 @@ pub(crate) fn the_broadcasts_that_wait_for_an_unresponsive_member_are_bounded() 
 /// It is still joining, or has found only another node that has just restarted.
 #[test]
 pub(crate) fn a_relay_that_has_just_restarted_acknowledges_for_no_other_member() {
-    for (has_joined, now, acknowledges) in [(false, 20_000, false), (true, 0, false), (true, 20_000, true)] {
+    let cases = [(false, 20_000, false), (true, 0, false), (true, 10_000, true), (true, 20_000, true)];
+    for (has_joined, now, acknowledges) in cases {
         let mut node = if has_joined { member_among(1) } else { node_among(lan(), 1) };
         // The range has no member that the node knows.
         let errand = Errand { origin: NodeId(2), life: 1, number: 1, first: 0, last: 1_000 };
@@ -442,9 +452,8 @@ pub(crate) fn a_lasting_suspicion_is_gossiped_again_if_another_one_was_refuted()
         // Every message to the suspect itself carries the suspicion in any case.
         let mut is_gossiped = false;
         for now in [4_000, 4_200] {
-            while let Some(effect) = node.poll(at(now)) {
-                let Effect::Send { to, message } = effect else { continue };
-                is_gossiped |= to != NodeId(3) && message.claims.iter().any(|claim| claim.node == NodeId(3));
+            for (to, message) in sent_to(&mut node, now) {
+                is_gossiped |= to != 3 && message.claims.iter().any(|claim| claim.node == NodeId(3));
             }
         }
         assert_eq!(is_gossiped, is_refuted);
@@ -481,4 +490,320 @@ pub(crate) fn members_that_leave_together_notify_those_that_stay() {
 
     lab.run(2 * SECOND);
     assert!(views_are_right(&lab, 2));
+}
+
+#[test]
+fn a_leave_completes_when_three_members_have_acknowledged_it() {
+    let mut node = member_among(8);
+    node.submit(Time::ZERO, Command::Leave);
+    let pings = sent_to(&mut node, 0);
+    assert_eq!(pings.len(), 3);
+
+    for (id, ping) in pings {
+        assert!(node.machine().summary().is_member);
+        let Body::Ping(number) = ping.body else { panic!("{ping:?}") };
+        receive_from(&mut node, 0, id, Body::Pong(number));
+    }
+    assert!(!node.machine().summary().is_member);
+}
+
+#[test]
+fn a_node_whose_probes_keep_failing_asks_its_latest_senders_and_a_random_member() {
+    let mut node = member_among(100);
+    // The second probe has failed after 5 s, and the third one times out before 8 s.
+    for now in [300, 1_000, 3_000, 5_000] {
+        sent_at(&mut node, now);
+        receive_from(&mut node, now, 2, Body::News);
+        receive_from(&mut node, now, 3, Body::News);
+    }
+
+    let mut sent = sent_to(&mut node, 8_000);
+    sent.retain(|(_, message)| matches!(message.body, Body::Relay { .. }));
+    assert!(matches!(sent[..], [(3, _), (2, _), _]), "{sent:?}");
+}
+
+#[test]
+fn an_isolated_node_probes_no_suspect() {
+    let mut node = node_among(lan(), 30);
+    receive_at(&mut node, 0, Body::News, (3..32).map(|id| with_status(id, Status::Suspect)).collect());
+    sent_at(&mut node, 0);
+
+    let sent = sent_to(&mut node, 1_000);
+    assert!(sent.iter().any(|(to, message)| *to == 2 && matches!(message.body, Body::Ping(_))));
+}
+
+#[test]
+fn of_two_processes_that_join_each_other_the_one_with_the_higher_process_id_stays() {
+    for (life, stays) in [(1, true), (u32::MAX, false)] {
+        let mut node = Stepper::new(lan().start(1, Time::ZERO).expect("valid settings"));
+        let mut rival = up(1);
+        rival.version.life = life;
+        receive(&mut node, rival.clone(), Body::Ping(1), Vec::new());
+        receive(&mut node, rival, Body::Pong(1), Vec::new());
+        assert_eq!(node.machine().summary().is_member, stays);
+    }
+}
+
+#[test]
+fn only_a_publisher_sends_its_initial_version_and_only_to_a_lost_address() {
+    for (publishes, seed, version) in [(true, "lost", 0), (true, "address", 2), (false, "lost", 1)] {
+        let mut node = member_among(1);
+        node.submit(Time::ZERO, Command::Join(vec![seed.into()]));
+        node.submit(Time::ZERO, Command::Set { key: "key".into(), value: publishes.then(|| "value".into()) });
+        sent_at(&mut node, 0);
+
+        let (_, ping) = sent_to(&mut node, 10_000).into_iter().find(|(to, _)| *to != 2).expect("a ping");
+        assert_eq!(ping.sender.version.number, version, "{publishes}, {seed}");
+    }
+}
+
+/// The upper half of the reserved ids stands for lost addresses, in the order of their ranks.
+#[test]
+fn a_lone_node_pings_one_lost_address_from_each_range_of_ranks() {
+    let mut node = Stepper::new(lan().start(1, Time::ZERO).expect("valid settings"));
+    let dead = (10..17).map(|id| Claim { status: Status::Down, ..claim(id, 0, &id.to_string()) });
+    receive(&mut node, with_status(2, Status::Left), Body::Compared { more: false }, dead.collect());
+
+    for second in 0..10 {
+        let mut sent = sent_to(&mut node, 1_000 * second);
+        sent.retain(|(to, _)| *to != 2);
+        let ranks: Vec<_> = sent.iter().map(|(to, _)| to.checked_sub(u64::MAX - 31)).collect();
+        assert!(matches!(ranks[..], [Some(0), Some(1..5), Some(5..7)]), "{ranks:?}");
+    }
+}
+
+#[test]
+fn an_update_is_piggybacked_for_a_round_of_gossip_and_more_often_in_a_large_group() {
+    for (fanout, others, expected) in [(12, 3, 12..13), (3, 255, 8..30)] {
+        let mut node = node_among(lan().fanout(fanout), others);
+        receive_at(&mut node, 0, Body::News, vec![claim(3, 1, "address")]);
+        for number in 0..30 {
+            receive_at(&mut node, 0, Body::Ping(number), Vec::new());
+        }
+
+        let copies = sent_at(&mut node, 0).iter().filter(|message| !message.claims.is_empty()).count();
+        assert!(expected.contains(&copies), "{copies} copies for {others} members");
+    }
+}
+
+#[test]
+fn a_round_of_gossip_has_all_updates_but_only_the_suspicions_of_a_fetched_table() {
+    let mut node = node_among(lan(), 30);
+    sent_at(&mut node, 0);
+    let rows = vec![with_status(3, Status::Suspect), claim(20, 1, "address")];
+    receive_at(&mut node, 0, Body::Compared { more: false }, rows);
+    receive_at(&mut node, 0, Body::News, (4..9).map(|id| claim(id, 1, "address")).collect());
+
+    let first = sent_at(&mut node, 200).remove(0);
+    assert!(first.claims.iter().map(|claim| claim.node.0).eq(2..9), "{first:?}");
+}
+
+#[test]
+fn a_node_keeps_joining_while_its_comparisons_get_no_response() {
+    let mut node = node_among(lan(), 1);
+    for second in 1..10 {
+        receive_at(&mut node, 1_000 * second, Body::News, Vec::new());
+    }
+    assert_eq!(node.machine().summary().counters.comparisons, 10);
+    assert_eq!(node.machine().summary().version.number, 0, "the end of joining raises the version");
+}
+
+#[test]
+fn a_member_compares_tables_immediately_only_if_no_update_is_spreading() {
+    for (claims, comparisons) in [(vec![], 2), (vec![up(2)], 1)] {
+        let mut node = member_among(1);
+        for now in [200, 400, 600, 800] {
+            sent_at(&mut node, now);
+        }
+        receive_at(&mut node, 1_000, Body::News, claims);
+        assert_eq!(node.machine().summary().counters.comparisons, comparisons);
+    }
+}
+
+/// The node's response to a comparison with these checksums.
+fn compare(node: &mut Stepper<Gossip>, sums: Vec<u64>) -> Vec<Message> {
+    receive_from(node, 100, 2, Body::Compare(sums));
+    let sent = sent_at(node, 100).into_iter();
+    sent.filter(|message| matches!(message.body, Body::Compared { .. })).collect()
+}
+
+#[test]
+fn a_comparison_returns_only_the_bucket_that_differs() {
+    let mut node = node_among(lan(), 640);
+    let Body::Compare(mut sums) = sent_at(&mut node, 0).remove(0).body else { panic!("it compares first") };
+    sums[7] ^= 1;
+
+    let rows: usize = compare(&mut node, sums).iter().map(|message| message.claims.len()).sum();
+    assert!((1..30).contains(&rows), "{rows} rows, but a bucket has about ten");
+}
+
+/// Live members may take 16 messages, and departed ones four more.
+#[test]
+fn a_large_table_is_truncated_and_only_the_last_message_says_so() {
+    let mut node = member_among(2_000);
+    receive_at(&mut node, 0, Body::News, (3_000..3_500).map(|id| with_status(id, Status::Left)).collect());
+
+    let response = compare(&mut node, vec![1; 64]);
+    assert_eq!(response.len(), 20);
+    assert_eq!(response.iter().position(|message| message.body == Body::Compared { more: true }), Some(19));
+
+    let response = compare(&mut node, vec![0; 64]);
+    assert_eq!(response.len(), 16, "a node that lists no member need not learn who has left");
+}
+
+#[test]
+fn about_half_of_the_comparisons_report_the_latest_departure_first() {
+    let mut node = member_among(1);
+    receive_at(&mut node, 0, Body::News, (100..150).map(|id| with_status(id, Status::Left)).collect());
+    receive_at(&mut node, 1, Body::News, vec![with_status(99, Status::Left)]);
+
+    // The two live members precede all departed ones.
+    let firsts = (0..60).map(|_| compare(&mut node, vec![1; 64])[0].claims[2].node);
+    assert!((15..45).contains(&firsts.filter(|id| *id == NodeId(99)).count()));
+}
+
+/// The broadcasts that the node sends at this time, with their receivers.
+fn tells_at(node: &mut Stepper<Gossip>, millis: u64) -> Vec<(u64, Errand)> {
+    let tell = |(to, message): (u64, Message)| {
+        if let Body::Tell { errand, .. } = message.body { Some((to, errand)) } else { None }
+    };
+    sent_to(node, millis).into_iter().filter_map(tell).collect()
+}
+
+/// Starts a broadcast, and returns the messages that are sent for it immediately.
+fn tell(node: &mut Stepper<Gossip>, millis: u64) -> Vec<(u64, Errand)> {
+    sent_at(node, millis);
+    node.submit(at(millis), Command::Tell("message".into()));
+    tells_at(node, millis)
+}
+
+/// The whole ring, for a broadcast of this origin.
+const fn ring(origin: u64, number: u64) -> Errand {
+    Errand { origin: NodeId(origin), life: 1, number, first: 0, last: u64::MAX }
+}
+
+/// The ids use their upper half too, and each must have a position of its own.
+#[test]
+fn a_broadcast_is_divided_into_the_quarters_of_the_ring_and_the_64_newest_members() {
+    let mut node = node_among(lan(), 1);
+    receive_at(&mut node, 0, Body::News, (0..500).map(|nth| up((1 << 32) + nth)).collect());
+
+    let tells = tell(&mut node, 0);
+    assert!(tells.iter().all(|(_, range)| range.first >> 62 == range.last >> 62));
+    assert_eq!(tells.iter().filter(|(_, range)| range.first == range.last).count(), 64);
+}
+
+#[test]
+fn an_origin_alternates_between_direct_attempts_and_detours() {
+    let mut node = node_among(lan().suspicion_multiplier(64), 5);
+    let (member, errand) = tell(&mut node, 0)[0];
+
+    // The time of each message for that member, and whether it is direct.
+    let mut attempts = Vec::new();
+    for now in (100..=6_000).step_by(100) {
+        let retries = tells_at(&mut node, now).into_iter().filter(|(_, range)| *range == errand);
+        attempts.extend(retries.map(|(to, _)| (now, to == member)));
+    }
+    let detour = (3_600, false);
+    assert_eq!(attempts, [(600, false), (1_800, true), detour, detour, detour, (6_000, true)]);
+}
+
+#[test]
+fn a_relay_tries_three_times_even_if_it_is_asked_twice() {
+    let mut node = node_among(lan().suspicion_multiplier(64), 1);
+    for _ in 0..2 {
+        receive_from(&mut node, 0, 2, Body::Tell { errand: ring(2, 1), message: "message".into() });
+    }
+    assert_eq!((0..100).flat_map(|tick| tells_at(&mut node, 100 * tick)).count(), 3);
+}
+
+#[test]
+fn a_node_serves_at_most_4096_broadcasts_and_1024_indirect_probes() {
+    let mut node = member_among(1);
+    for number in 0..=1_024 {
+        receive_from(&mut node, 0, 2, Body::Relay { number, target: NodeId(2) });
+    }
+    assert_eq!(sent_at(&mut node, 0).len(), 1_024);
+
+    for number in 0..=4_096 {
+        receive_from(&mut node, 0, 2, Body::Tell { errand: ring(2, number), message: "message".into() });
+    }
+    assert_eq!(tells_at(&mut node, 0).len(), 4_096);
+}
+
+/// Node 3 has acknowledged both broadcasts, so the origin's own link is not full.
+#[test]
+fn a_broadcast_is_not_resent_while_its_receiver_acknowledges_earlier_ones() {
+    for (acked_at, retries) in [(301, 0), (300, 1)] {
+        let mut node = member_among(2);
+        for (id, errand) in [tell(&mut node, 0), tell(&mut node, 0)].concat() {
+            if (id, errand.number) != (2, 2) {
+                receive_from(&mut node, acked_at, id, Body::Told(errand));
+            }
+        }
+        assert_eq!(tells_at(&mut node, 600).len(), retries);
+    }
+}
+
+/// The first broadcast stalls, and the second one completes.
+#[test]
+fn a_member_that_lacks_the_first_broadcast_is_sent_only_those_up_to_64() {
+    let mut node = node_among(lan().suspicion_multiplier(64), 1);
+    let (_, first) = tell(&mut node, 0)[0];
+    let (_, second) = tell(&mut node, 2_000)[0];
+    receive_from(&mut node, 2_000, 2, Body::Told(second));
+    assert!((0..70).flat_map(|_| tell(&mut node, 2_000)).map(|(_, errand)| errand.number).eq(3..=64));
+
+    // Two more were accepted. The time for which they were held back does not prolong their timeout.
+    sent_at(&mut node, 2_600);
+    receive_from(&mut node, 2_600, 2, Body::Told(first));
+    for now in [2_600, 3_200] {
+        assert!(tells_at(&mut node, now).iter().map(|(_, errand)| errand.number).eq([65, 66]), "at {now} ms");
+    }
+}
+
+fn digest(gossip: &Gossip) -> u64 {
+    let mut hasher = DefaultHasher::new();
+    gossip.digest(&mut hasher);
+    hasher.finish()
+}
+
+#[test]
+fn the_digest_changes_with_the_state_but_not_with_a_stray_acknowledgement() {
+    let suspicion = |by| Claim { by: NodeId(by), ..with_status(3, Status::Suspect) };
+    let after = |body, claim| {
+        let mut node = member_among(3);
+        tell(&mut node, 0);
+        receive_at(&mut node, 0, body, vec![claim]);
+        digest(node.machine())
+    };
+
+    assert_ne!(after(Body::News, claim(3, 1, "address")), after(Body::News, claim(3, 2, "address")));
+    assert_ne!(after(Body::News, suspicion(2)), after(Body::News, suspicion(4)));
+    assert_ne!(after(Body::News, up(3)), after(Body::Compared { more: false }, up(3)));
+    for errand in [ring(2, 1), ring(1, 2)] {
+        assert_eq!(after(Body::News, up(3)), after(Body::Told(errand), up(3)));
+    }
+}
+
+/// The state must not depend on the id of that node, or memory would grow with each departure.
+#[test]
+fn a_forgotten_node_leaves_nothing_behind() {
+    let [one, other] = [20, 21].map(|id| {
+        let mut node = node_among(lan().configure(|config| config.members_max = 5), 3);
+        agree_at(&mut node, 0);
+        let (_, errand) = tell(&mut node, 0)[0];
+        receive_at(&mut node, 0, Body::Compared { more: false }, vec![up(id)]);
+        let Body::Relay { number, .. } = sent_at(&mut node, 0)[0].body else { panic!("it probes that node") };
+        receive_at(&mut node, 0, Body::Silent(number), Vec::new());
+
+        // It joins while this node is frozen, acknowledges a broadcast, leaves, and loses its row.
+        receive_from(&mut node, 60_000, id, Body::Told(errand));
+        receive_at(&mut node, 60_000, Body::News, vec![with_status(id, Status::Left), up(5)]);
+        for sender in 3..=5 {
+            receive_from(&mut node, 60_000, sender, Body::News);
+        }
+        digest(node.machine())
+    });
+    assert_eq!(one, other);
 }

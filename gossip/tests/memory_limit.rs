@@ -206,3 +206,16 @@ pub(crate) fn a_member_searches_again_after_it_has_fetched_more_outdated_values(
     member.fetch_all(&mut publisher);
     assert_eq!(member.keys(), ["a", "b", "c", "d", "e", "f"]);
 }
+
+/// The version, the key and the encoding of the value take 6 bytes.
+#[test]
+fn a_member_holds_exactly_twice_its_own_limit_and_counts_the_pages_beyond_it() {
+    for (bytes, fits) in [(194, true), (195, false)] {
+        let mut publisher = Peer::new(1, 1_000);
+        let mut member = Peer::new(2, 100);
+        publisher.set(&["a"], Some(bytes));
+        member.fetch_all(&mut publisher);
+        assert_eq!(member.keys().len(), usize::from(fits));
+        assert_eq!(member.gossip.summary().counters.nonsense == 0, fits);
+    }
+}
