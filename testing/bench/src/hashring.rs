@@ -7,9 +7,7 @@
 mod addresses;
 mod changes;
 mod check;
-mod floor;
 mod keys;
-mod map;
 mod numbered;
 mod rings;
 mod scored;
@@ -18,15 +16,12 @@ pub use self::changes::{SIZED_RINGS, SizedRing};
 use crate::contest::{Contest, LazyContest, Table};
 
 /// The tables to measure with warm caches.
-pub const TABLES: [Table<LazyContest>; 17] = [
-    ("from bytes to owner", floor::contests),
+pub const TABLES: [Table<LazyContest>; 12] = [
     ("ring", rings::lookups),
-    ("ring of many nodes", rings::large_rings),
     ("one address", addresses::owner_contests),
     ("three addresses", addresses::replica_contests),
     ("ring of addresses", addresses::build_contests),
     ("ketama", rings::ketama),
-    ("three copies", rings::replicas),
     ("21 probes", rings::probes),
     ("jump", numbered::jump),
     ("by number", numbered::stateless),
@@ -34,8 +29,6 @@ pub const TABLES: [Table<LazyContest>; 17] = [
     ("rendezvous", scored::rendezvous),
     ("Maglev", scored::maglev),
     ("changes", changes::contests),
-    ("replicas in zones", map::replica_contests),
-    ("list of nodes", map::list_contests),
 ];
 
 /// The table to measure with cold caches as well, because large rings depend on them most.

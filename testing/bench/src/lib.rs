@@ -8,5 +8,4 @@ pub mod hashring;
 pub mod linearizability;
 pub mod phi;
 pub mod sim;
-pub mod transactions;
 pub mod vclock;

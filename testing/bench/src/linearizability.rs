@@ -58,10 +58,10 @@ pub fn best(mut checker: impl FnMut() -> TimedVerdict) -> TimedVerdict {
 }
 
 /// `SplitMix64` (Steele, Lea and Flood, OOPSLA 2014).
-pub(crate) struct Rng(pub(crate) u64);
+struct Rng(u64);
 
 impl Rng {
-    pub(crate) fn below(&mut self, bound: u32) -> u32 {
+    fn below(&mut self, bound: u32) -> u32 {
         self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
         let mut z = self.0;
         z = (z ^ z >> 30).wrapping_mul(0xbf58_476d_1ce4_e5b9);
@@ -72,7 +72,7 @@ impl Rng {
 
 /// An event of a history: a process calls an operation, or the operation returns.
 #[derive(Clone, Debug)]
-pub(crate) enum HistoryEvent<O, R> {
+enum HistoryEvent<O, R> {
     Call(O),
     Return(R),
 }
@@ -81,7 +81,7 @@ pub(crate) enum HistoryEvent<O, R> {
 /// its call and its return. `draw` chooses an operation, `effect` applies it, and `on_event` receives each event.
 ///
 /// `focus_percent` is how often the same process continues. The higher it is, the less operations overlap.
-pub(crate) fn simulate<O, R>(
+fn simulate<O, R>(
     processes: u32,
     operations: u32,
     focus_percent: u32,

@@ -5,25 +5,18 @@ mod clocks;
 mod encoding;
 mod grid;
 mod hlc;
-mod interval_tree;
 mod sets;
 
 use crate::contest::{Contest, Table};
-pub use crate::vclock::{
-    clocks::{Crdts, Quorate, VclockCrate, VectorClock},
-    sets::{MultiValueRegister, dense_dots, random_dots},
-};
+pub use crate::vclock::sets::{dense_dots, random_dots};
 
 /// All tables.
-pub const TABLES: [Table<Contest>; 10] = [
+pub const TABLES: [Table<Contest>; 7] = [
     ("compare", grid::compare),
     ("merge", grid::merge),
     ("dense merge", grid::dense_merge),
-    ("increment", grid::increment),
     ("causal context, insert", sets::contexts),
-    ("siblings", sets::siblings),
     ("hybrid clock", hlc::contests),
-    ("interval tree clock", interval_tree::contests),
     ("encode", encoding::encoding),
     ("decode", encoding::decoding),
 ];

@@ -1,18 +1,8 @@
-//! Checks that the comparisons of consistency checkers reject wrong verdicts.
+//! Checks that the comparisons of linearizability checkers reject wrong verdicts.
 
 use std::time::Duration;
 
-use quorate_bench::{
-    linearizability::{TimedVerdict, WrongRead, compare_recorded},
-    transactions::{
-        Checker, assert_rejected, check_accesses, check_lists, check_registers, invalid_accesses,
-        invalid_lists, invalid_registers, time_of,
-    },
-};
-use quorate_consistency::{
-    CausalModel,
-    txn::{Isolation, Level},
-};
+use quorate_bench::linearizability::{TimedVerdict, WrongRead, compare_recorded};
 
 const fn verdict(linearizable: Option<bool>) -> TimedVerdict {
     TimedVerdict { linearizable, time: Duration::ZERO, steps: 0 }
@@ -71,34 +61,4 @@ fn a_linearizability_checker_that_accepts_nothing_is_rejected() {
 #[should_panic(expected = "the verdict is wrong")]
 fn giving_up_does_not_count_as_finding_a_violation() {
     verdict(None).check(false);
-}
-
-#[test]
-fn every_checker_of_transactions_and_accesses_rejects_its_invalid_history() {
-    assert_rejected(check_lists(&invalid_lists()));
-
-    let registers = invalid_registers();
-    assert_rejected(check_registers(&registers, Checker::Anomalies));
-    for level in Level::ALL {
-        assert_rejected(check_registers(&registers, Checker::Weak(level)));
-    }
-    for isolation in Isolation::ALL {
-        assert_rejected(check_registers(&registers, Checker::Exact(isolation, 1_000)));
-    }
-
-    for model in CausalModel::ALL {
-        assert_rejected(check_accesses(&invalid_accesses(), model));
-    }
-}
-
-#[test]
-#[should_panic(expected = "the verdict on an invalid history is wrong")]
-fn a_transaction_checker_that_accepts_everything_is_rejected() {
-    assert_rejected((Some(true), Duration::ZERO));
-}
-
-#[test]
-#[should_panic(expected = "the verdict is wrong")]
-fn a_transaction_checker_that_gives_up_is_rejected() {
-    time_of((None, Duration::ZERO));
 }

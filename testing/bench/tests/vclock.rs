@@ -3,7 +3,7 @@
 use std::panic::{self, AssertUnwindSafe};
 
 use crdts::{CmRDT as _, CvRDT as _, MVReg, VClock as CrdtsClock};
-use quorate_bench::vclock::{MultiValueRegister as _, TABLES};
+use quorate_bench::vclock::TABLES;
 use quorate_machine::Rng;
 use quorate_vclock::{Dot, Overflow, Siblings, VClock};
 
@@ -97,8 +97,12 @@ fn random_operations_give_the_same_siblings_as_in_crdts() {
             let to = below(3);
             let from = below(3);
             if below(2) == 0 {
-                ours[to].overwrite(to as u64, value);
-                theirs[to].overwrite(to as u64, value);
+                let context = ours[to].context();
+                ours[to].update(&context, to as u64, value).expect("counters are small");
+
+                let context = theirs[to].read_ctx().derive_add_ctx(to as u64);
+                let write = theirs[to].write(value, context);
+                theirs[to].apply(write);
             } else {
                 let our_source = ours[from].clone();
                 let their_source = theirs[from].clone();
@@ -106,8 +110,8 @@ fn random_operations_give_the_same_siblings_as_in_crdts() {
                 theirs[to].merge(their_source);
             }
 
-            let mut our_values = ours[to].current_values();
-            let mut their_values = theirs[to].current_values();
+            let mut our_values: Vec<u64> = ours[to].values().copied().collect();
+            let mut their_values = theirs[to].read().val;
             our_values.sort_unstable();
             their_values.sort_unstable();
             assert_eq!(our_values, their_values, "seed {seed}");

@@ -2,7 +2,6 @@
 
 use core::hint::black_box;
 
-use conhash::ConsistentHash;
 use quorate_hashring::{Elastic as _, Node, NodeMap, Place as _, Ring};
 
 use super::{
@@ -10,7 +9,7 @@ use super::{
     check::{self, Owner},
     keys::{Key, Sip13, hashing, identity, names, nodes},
     lazy,
-    rings::{Named, Virtual, ketama_of, numbers, ring, sip13_bytes, virtuals},
+    rings::{Virtual, ketama_of, numbers, ring, virtuals},
 };
 use crate::{
     contest::{Contest, Entrant, Measurement},
@@ -65,7 +64,6 @@ fn build(count: u32) -> Contest {
         }),
         ring_builder("hashring", count, move || hashring_of(count), MutableRing::owner_of),
         ring_builder("hash-rings", count, move || hash_rings_of(count), MutableRing::owner_of),
-        ring_builder("conhash", count, move || conhash_of(count), MutableRing::owner_of),
     ];
     if count <= 100 {
         let build =
@@ -87,14 +85,6 @@ fn hash_rings_of(count: u32) -> HashRings {
     let mut ring = HashRings::with_hasher(Sip13);
     for node in numbers(count) {
         ring.insert_node(node, 160);
-    }
-    ring
-}
-
-fn conhash_of(count: u32) -> ConsistentHash<Named> {
-    let mut ring = ConsistentHash::with_hash(sip13_bytes);
-    for name in names(count) {
-        ring.add(&Named(name), 160);
     }
     ring
 }
@@ -156,20 +146,6 @@ impl MutableRing for HashRings {
     }
 }
 
-impl MutableRing for ConsistentHash<Named> {
-    fn leave(&mut self, number: &'static u32) {
-        self.remove(&Named(format!("node-{number}")));
-    }
-
-    fn join(&mut self, number: &'static u32) {
-        self.add(&Named(format!("node-{number}")), 160);
-    }
-
-    fn owner_of(&self, key: Key) -> Owner {
-        number_in(&self.get(key.0)?.0)
-    }
-}
-
 /// An entrant that removes a node and adds it again. It checks one such change before the measurement.
 fn ring_changer(name: &'static str, mut ring: impl MutableRing) -> Entrant {
     let members = numbers(NODES);
@@ -196,7 +172,6 @@ fn remove_and_add() -> Contest {
         ring_changer("quorate", ring(NODES, 160)),
         ring_changer("hashring", hashring_of(NODES)),
         ring_changer("hash-rings", hash_rings_of(NODES)),
-        ring_changer("conhash", conhash_of(NODES)),
     ];
     Contest { label: format!("one of {NODES} nodes of 160 tokens goes and comes"), operations: 1, entrants }
 }
@@ -206,11 +181,10 @@ fn remove_and_add() -> Contest {
 pub type SizedRing = (&'static str, fn(&mut dyn FnMut()));
 
 /// The rings whose memory is measured.
-pub const SIZED_RINGS: [SizedRing; 5] = [
+pub const SIZED_RINGS: [SizedRing; 4] = [
     ("quorate", |measure| keep(ring(NODES, 160), measure)),
     ("hashring", |measure| keep(hashring_of(NODES), measure)),
     ("hash-rings", |measure| keep(hash_rings_of(NODES), measure)),
-    ("conhash", |measure| keep(conhash_of(NODES), measure)),
     ("ketama", |measure| keep(ketama_of(NODES), measure)),
 ];
 

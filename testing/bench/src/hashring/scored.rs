@@ -1,10 +1,7 @@
 //! Compares rendezvous hashing, which ranks all nodes for each key, and Maglev, which fills a table in advance.
 
-use core::hash::{BuildHasher as _, Hash, Hasher as _};
-
 use maglev::ConsistentHasher as _;
 use quorate_hashring::{Hrw, Maglev, MaglevSize, Place as _};
-use rendezvous_hash::{IdNode, NodeHasher, RendezvousNodes};
 
 use super::{
     LazyContest,
@@ -13,15 +10,6 @@ use super::{
     rings::numbers,
 };
 use crate::contest::Contest;
-
-impl NodeHasher<u32> for Sip13 {
-    fn hash<T: Hash>(&self, node: &u32, item: &T) -> u64 {
-        let mut hasher = self.build_hasher();
-        item.hash(&mut hasher);
-        node.hash(&mut hasher);
-        hasher.finish()
-    }
-}
 
 pub(super) fn rendezvous() -> Vec<LazyContest> {
     [10, 100, 1_000].map(|count| lazy(move || rendezvous_contest(count))).into()
@@ -33,12 +21,6 @@ pub(super) fn maglev() -> Vec<LazyContest> {
 
 fn rendezvous_contest(count: u32) -> Contest {
     let ours = Hrw::new(hashing()).with_nodes(nodes(count)).expect("the nodes fit");
-    let theirs = hrw_hash::HrwNodes::with_build_hasher(Sip13, 0..count);
-
-    let mut rendezvous_hash = RendezvousNodes::new(Sip13);
-    for node in 0..count {
-        rendezvous_hash.insert(IdNode::new(node));
-    }
 
     let mut hash_rings = hash_rings::rendezvous::Ring::with_hasher(Sip13);
     for node in numbers(count) {
@@ -47,10 +29,6 @@ fn rendezvous_contest(count: u32) -> Contest {
 
     let entrants = vec![
         owner_lookup("quorate", count, move |key| ours.owner(key.0).map(identity)),
-        owner_lookup("hrw-hash", count, move |key| theirs.sorted(&key).next().copied().map(u64::from)),
-        owner_lookup("rendezvous_hash", count, move |key| {
-            rendezvous_hash.calc_candidates(&key).next().map(|node| u64::from(**node))
-        }),
         owner_lookup("hash-rings", count, move |key| Some(u64::from(*hash_rings.get_node(&key)))),
     ];
     Contest { label: format!("{count} nodes"), operations: KEYS, entrants }

@@ -1,10 +1,10 @@
 //! The vector clocks behind one trait.
 
-use crdts::{CmRDT as _, CvRDT as _};
+use crdts::CvRDT as _;
 use quorate_vclock::{Causality, DenseClock, VClock};
 
 /// A vector clock with numbers as actors.
-pub trait VectorClock: 'static {
+pub(super) trait VectorClock: 'static {
     /// The name of the crate.
     const NAME: &'static str;
     /// A clock.
@@ -16,15 +16,13 @@ pub trait VectorClock: 'static {
     fn compare(left: &Self::Clock, right: &Self::Clock) -> Causality;
     /// Merges the right clock into the left one, and frees it, because a merge of crdts does.
     fn merge(left: &mut Self::Clock, right: Self::Clock);
-    /// Increments the counter of an actor.
-    fn increment(clock: &mut Self::Clock, actor: u64);
     /// The counter of an actor.
     fn get(clock: &Self::Clock, actor: u64) -> u64;
 }
 
 /// The `VClock` of quorate-vclock.
 #[derive(Debug)]
-pub struct Quorate;
+pub(super) struct Quorate;
 
 impl VectorClock for Quorate {
     const NAME: &'static str = "quorate";
@@ -40,10 +38,6 @@ impl VectorClock for Quorate {
 
     fn merge(left: &mut Self::Clock, right: Self::Clock) {
         left.merge(&right);
-    }
-
-    fn increment(clock: &mut Self::Clock, actor: u64) {
-        let _ = clock.increment(actor);
     }
 
     fn get(clock: &Self::Clock, actor: u64) -> u64 {
@@ -75,10 +69,6 @@ impl<const N: usize> VectorClock for Dense<N> {
         left.merge(&right);
     }
 
-    fn increment(clock: &mut Self::Clock, actor: u64) {
-        let _ = clock.increment(slot::<N>(actor));
-    }
-
     fn get(clock: &Self::Clock, actor: u64) -> u64 {
         clock.get(slot::<N>(actor))
     }
@@ -91,7 +81,7 @@ fn slot<const N: usize>(actor: u64) -> usize {
 
 /// The `VClock` of the crate crdts.
 #[derive(Debug)]
-pub struct Crdts;
+pub(super) struct Crdts;
 
 impl VectorClock for Crdts {
     const NAME: &'static str = "crdts";
@@ -109,47 +99,8 @@ impl VectorClock for Crdts {
         left.merge(right);
     }
 
-    fn increment(clock: &mut Self::Clock, actor: u64) {
-        clock.apply(clock.inc(actor));
-    }
-
     fn get(clock: &Self::Clock, actor: u64) -> u64 {
         clock.get(&actor)
-    }
-}
-
-/// The crate `vclock`, which counts events from 0.
-#[derive(Debug)]
-pub struct VclockCrate;
-
-impl VectorClock for VclockCrate {
-    const NAME: &'static str = "vclock";
-    type Clock = ::vclock::VClock<u64, u64>;
-
-    fn from_entries(entries: &[(u64, u64)]) -> Self::Clock {
-        let mut clock = ::vclock::VClock::default();
-        for (actor, counter) in entries {
-            for _ in 0..*counter {
-                clock.incr(actor);
-            }
-        }
-        clock
-    }
-
-    fn compare(left: &Self::Clock, right: &Self::Clock) -> Causality {
-        causality(left.partial_cmp(right))
-    }
-
-    fn merge(left: &mut Self::Clock, right: Self::Clock) {
-        left.merge(&right);
-    }
-
-    fn increment(clock: &mut Self::Clock, actor: u64) {
-        clock.incr(&actor);
-    }
-
-    fn get(clock: &Self::Clock, actor: u64) -> u64 {
-        clock.get(&actor).map_or(0, |last| last + 1)
     }
 }
 

@@ -1,15 +1,15 @@
-//! Measures comparing, merging and incrementing vector clocks, for a grid of sizes and causal relations.
+//! Measures comparing and merging vector clocks, for a grid of sizes and causal relations.
 
 use core::hint::black_box;
 
 use quorate_machine::Rng;
 use quorate_sim::harness::shuffle;
-use quorate_vclock::{Causality, DenseClock, VClock};
+use quorate_vclock::{Causality, DenseClock};
 
 use crate::{
     contest::{Contest, Entrant, Measurement},
     cpu::timed,
-    vclock::clocks::{Crdts, Dense, Quorate, VclockCrate, VectorClock},
+    vclock::clocks::{Crdts, Dense, Quorate, VectorClock},
 };
 
 const SIZES: [u64; 6] = [1, 3, 8, 32, 100, 1_000];
@@ -107,7 +107,6 @@ macro_rules! entrants {
             });
         }
         entrants.push($entrant::<Crdts>($size, $relation, $disjoint));
-        entrants.push($entrant::<VclockCrate>($size, $relation, $disjoint));
         entrants
     }};
 }
@@ -281,79 +280,14 @@ pub(super) fn dense_merge() -> Vec<Contest> {
     [PAIRS, DENSE_PAIRS].map(contest).into()
 }
 
-fn increment_entrant<E: VectorClock>(size: u64, _: Causality, _: bool) -> Entrant {
-    let mut rng = Rng::new(size);
-    let actors: Vec<u64> = (0..64).map(|_| actor(rng.below(size))).collect();
-    let start: Entries = (0..size).map(|n| (actor(n), 1)).collect();
-    Entrant::prepared(E::NAME, move |times| {
-        let mut clock = E::from_entries(&start);
-        let (time, ()) = timed(|| {
-            for (actor, _) in actors.iter().cycle().zip(0..times) {
-                E::increment(black_box(&mut clock), *actor);
-            }
-        });
-        Measurement { time, sum: checksum_of::<E>(&clock, size) }
-    })
-}
-
-pub(super) fn increment() -> Vec<Contest> {
-    let numbers = SIZES.map(|size| Contest {
-        label: size_label(size, "numbers"),
-        operations: 1,
-        entrants: entrants!(increment_entrant(size, Causality::Equal, false)),
-    });
-    numbers.into_iter().chain([3, 32].map(increment_names)).collect()
-}
-
-fn size_label(size: u64, actor_type: &str) -> String {
-    format!("{size} known {}, {actor_type}", if size == 1 { "actor" } else { "actors" })
-}
-
-/// Actors are strings. Each call needs its own, so the caller's clone is a part of the work.
-fn increment_names(size: u64) -> Contest {
-    use crdts::CmRDT as _;
-
-    fn entrant<C>(
-        name: &'static str,
-        size: u64,
-        new: impl Fn(&[String]) -> C + 'static,
-        increment: impl Fn(&mut C, String) + 'static,
-        get: impl Fn(&C, &String) -> u64 + 'static,
-    ) -> Entrant {
-        let names: Vec<String> = (0..size).map(|n| format!("node-{n:06}.example")).collect();
-        Entrant::prepared(name, move |times| {
-            let mut clock = new(&names);
-            let (time, ()) = timed(|| {
-                for (name, _) in names.iter().cycle().zip(0..times) {
-                    increment(black_box(&mut clock), name.clone());
-                }
-            });
-            Measurement { time, sum: checksum(names.iter().map(|name| get(&clock, name))) }
-        })
-    }
-    let ours = entrant(
-        Quorate::NAME,
-        size,
-        |names| names.iter().map(|name| (name.clone(), 1)).collect::<VClock<String>>(),
-        |clock, name| drop(clock.increment(name)),
-        VClock::get,
-    );
-    let theirs = entrant(
-        Crdts::NAME,
-        size,
-        |names| names.iter().map(|name| crdts::Dot::new(name.clone(), 1)).collect::<crdts::VClock<String>>(),
-        |clock, name| clock.apply(clock.inc(name)),
-        crdts::VClock::get,
-    );
-    Contest { label: size_label(size, "strings, cloned"), operations: 1, entrants: vec![ours, theirs] }
-}
-
 #[cfg(test)]
 mod tests {
-    use super::{Causality, Quorate, VClock, VectorClock, compare_entrant, increment_entrant, merge_entrant};
+    use quorate_vclock::VClock;
+
+    use super::{Causality, Quorate, VectorClock, compare_entrant, merge_entrant};
     use crate::contest::check_all;
 
-    /// Finds all clocks equal, copies instead of merging, and always increments actor 0.
+    /// Finds all clocks equal, and copies instead of merging.
     struct Wrong;
 
     impl VectorClock for Wrong {
@@ -370,10 +304,6 @@ mod tests {
 
         fn merge(left: &mut Self::Clock, right: Self::Clock) {
             *left = right;
-        }
-
-        fn increment(clock: &mut Self::Clock, _: u64) {
-            Quorate::increment(clock, 0);
         }
 
         fn get(clock: &Self::Clock, actor: u64) -> u64 {
@@ -396,15 +326,6 @@ mod tests {
         check_all(
             [merge_entrant::<Quorate>, merge_entrant::<Wrong>]
                 .map(|entrant| entrant(8, Causality::Concurrent, false, false)),
-        );
-    }
-
-    #[test]
-    #[should_panic(expected = "the results differ")]
-    fn an_entrant_that_increments_another_actor_is_rejected() {
-        check_all(
-            [increment_entrant::<Quorate>, increment_entrant::<Wrong>]
-                .map(|entrant| entrant(8, Causality::Equal, false)),
         );
     }
 }

@@ -1,12 +1,10 @@
-//! Sets of dots, and registers with concurrent values.
+//! Sets of dots.
 
-use core::hint::black_box;
 use std::collections::BTreeSet;
 
-use crdts::{CmRDT as _, CvRDT as _};
 use quorate_machine::Rng;
 use quorate_sim::harness::shuffle;
-use quorate_vclock::{CausalContext, Dot, Siblings};
+use quorate_vclock::{CausalContext, Dot};
 
 use crate::{
     contest::{Contest, Entrant, Measurement},
@@ -37,13 +35,6 @@ pub(super) fn contexts() -> Vec<Contest> {
     });
     let apart = inserts("100000 dots far apart".to_owned(), &random_dots(100_000));
     dense.into_iter().chain([apart]).collect()
-}
-
-pub(super) fn siblings() -> Vec<Contest> {
-    let entrants =
-        vec![registers::<Siblings<u64, u64>>("quorate"), registers::<crdts::MVReg<u64, u64>>("crdts")];
-    let label = "3 servers: a read and a write at each, then all sync".to_owned();
-    vec![Contest { label, operations: 3, entrants }]
 }
 
 fn inserts(label: String, dots: &[(u64, u64)]) -> Contest {
@@ -114,92 +105,9 @@ fn insert_entrant<S: DotSet>(name: &'static str, dots: Vec<(u64, u64)>) -> Entra
     })
 }
 
-/// A register that keeps concurrent values. Actors and values are numbers.
-pub trait MultiValueRegister: Default + 'static {
-    /// Replaces all values, at the server `actor`.
-    fn overwrite(&mut self, actor: u64, value: u64);
-    /// Merges the state of another server.
-    fn sync(&mut self, other: &Self);
-    /// The values, in any order.
-    fn current_values(&self) -> Vec<u64>;
-}
-
-impl MultiValueRegister for Siblings<u64, u64> {
-    fn overwrite(&mut self, actor: u64, value: u64) {
-        let _ = self.update(&self.context(), actor, value);
-    }
-
-    fn sync(&mut self, other: &Self) {
-        Siblings::sync(self, other);
-    }
-
-    fn current_values(&self) -> Vec<u64> {
-        self.values().copied().collect()
-    }
-}
-
-impl MultiValueRegister for crdts::MVReg<u64, u64> {
-    fn overwrite(&mut self, actor: u64, value: u64) {
-        self.apply(self.write(value, self.read_ctx().derive_add_ctx(actor)));
-    }
-
-    fn sync(&mut self, other: &Self) {
-        self.merge(other.clone());
-    }
-
-    fn current_values(&self) -> Vec<u64> {
-        self.read().val
-    }
-}
-
-/// In each round every server overwrites its values, and then receives the state of both others, which makes
-/// three siblings. Contexts are fresh, because crdts creates the same dot twice from an old one.
-fn registers<R: MultiValueRegister>(name: &'static str) -> Entrant {
-    Entrant::new(name, move |times| {
-        let mut servers: [R; 3] = Default::default();
-        let mut sum = 0;
-        for round in 0..times {
-            for (actor, server) in (0..).zip(&mut servers) {
-                server.overwrite(actor, round * 3 + actor);
-            }
-            let [first, second, third] = &mut servers;
-            first.sync(second);
-            first.sync(third);
-            second.sync(first);
-            third.sync(first);
-            sum += first.current_values().iter().sum::<u64>();
-        }
-        sum + servers.iter().map(|server| black_box(server).current_values().iter().sum::<u64>()).sum::<u64>()
-    })
-}
-
 #[cfg(test)]
 mod tests {
-    use super::{DotSet, MultiValueRegister, Siblings, dense_dots, insert_entrant, registers};
-    use crate::contest::check_all;
-
-    #[derive(Default)]
-    struct LastWriteWins(u64);
-
-    impl MultiValueRegister for LastWriteWins {
-        fn overwrite(&mut self, _: u64, value: u64) {
-            self.0 = value;
-        }
-
-        fn sync(&mut self, other: &Self) {
-            self.0 = self.0.max(other.0);
-        }
-
-        fn current_values(&self) -> Vec<u64> {
-            vec![self.0]
-        }
-    }
-
-    #[test]
-    #[should_panic(expected = "the results differ")]
-    fn an_entrant_that_loses_siblings_is_rejected() {
-        check_all([registers::<Siblings<u64, u64>>("right"), registers::<LastWriteWins>("wrong")]);
-    }
+    use super::{DotSet, dense_dots, insert_entrant};
 
     /// Counts the dots instead of storing them.
     #[derive(Default)]
