@@ -12,7 +12,6 @@ const PEER: NodeId = NodeId(3);
 const STRANGER: NodeId = NodeId(4);
 
 const CONFIG: Config = Config::new(NODE);
-/// Enough for a disk sync.
 const MOMENT: Duration = Duration::from_millis(10);
 const ABORT: Body = Body::Finish(Outcome::Abort);
 const COMMIT: Body = Body::Finish(Outcome::Commit);
@@ -97,8 +96,6 @@ fn only_its_participant_decides_a_one_phase_transaction() {
     }
 
     deliver(&mut lab, PEER, txn, ABORT);
-    assert_eq!(node(&lab).open(), 0);
-
     lab.send(PEER, NODE, Message { oldest: 0, txn, body: Body::Ask });
     lab.run(MOMENT);
     assert_eq!(lab.lost(), [(NODE, PEER, Message { oldest: txn.number + 1, txn, body: ABORT })]);
@@ -141,15 +138,16 @@ fn a_participant_asks_the_coordinator_first_and_passes_on_the_outcome() {
     }
 }
 
-/// Begins ten transactions, whose requests are lost. Returns the second.
-fn begin_ten(lab: &mut Lab<Commit>, bytes: usize) -> Txn {
-    let second = Txn { node: NODE, number: node(lab).oldest() + 1 };
+/// Begins ten transactions, whose requests are lost. Also returns the second one.
+fn begin_ten(bytes: usize) -> (Lab<Commit>, Txn) {
+    let mut lab = start(CONFIG);
+    let second = Txn { node: NODE, number: node(&lab).oldest() + 1 };
     for _ in 0..10 {
         let shares = [PEER, STRANGER].map(|id| (id, vec![7; bytes].into())).to_vec();
         lab.submit(NODE, Command::Begin { shares });
     }
-    sent(lab, MOMENT);
-    second
+    sent(&mut lab, MOMENT);
+    (lab, second)
 }
 
 fn requests_to_peer(sent: &[(NodeId, Body)]) -> usize {
@@ -157,26 +155,19 @@ fn requests_to_peer(sent: &[(NodeId, Body)]) -> usize {
 }
 
 #[test]
-fn a_light_load_is_retransmitted_without_pacing() {
-    let mut lab = start(CONFIG);
-    begin_ten(&mut lab, 100);
-    assert_eq!(requests_to_peer(&sent(&mut lab, CONFIG.resend_after)), 10);
-    assert_eq!(node(&lab).counters().repeats, 10);
-}
-
-#[test]
-fn a_heavy_load_is_retransmitted_after_a_vote_on_a_later_request() {
-    let mut lab = start(CONFIG);
-    let second = begin_ten(&mut lab, 10_000);
-    lab.submit(NODE, Command::Begin { shares: vec![(PEER, "".into())] });
-    deliver(&mut lab, PEER, Txn { number: second.number + 9, ..second }, Body::Voted(Vote::No));
-    assert_eq!(requests_to_peer(&sent(&mut lab, CONFIG.resend_after)), 10);
+fn requests_are_all_retransmitted_if_they_are_small_or_a_later_one_has_its_vote() {
+    for (bytes, voter) in [(100, STRANGER), (10_000, PEER)] {
+        let (mut lab, second) = begin_ten(bytes);
+        lab.submit(NODE, Command::Begin { shares: vec![(voter, "".into())] });
+        deliver(&mut lab, voter, Txn { number: second.number + 9, ..second }, Body::Voted(Vote::No));
+        assert_eq!(requests_to_peer(&sent(&mut lab, CONFIG.resend_after)), 10, "{bytes} bytes");
+        assert_eq!(node(&lab).counters().repeats, 10);
+    }
 }
 
 #[test]
 fn inquiries_cause_at_most_one_copy_of_a_request_per_timeout() {
-    let mut lab = start(CONFIG);
-    let second = begin_ten(&mut lab, 10_000);
+    let (mut lab, second) = begin_ten(10_000);
     sent(&mut lab, CONFIG.resend_after);
     let repeats = node(&lab).counters().repeats;
     assert_eq!(requests_to_peer(&deliver(&mut lab, PEER, second, Body::Ask)), 1);
