@@ -29,17 +29,20 @@ pub fn random_dots(count: u64) -> Vec<(u64, u64)> {
 }
 
 pub(super) fn contexts() -> Vec<Contest> {
-    let dense = [10_000, 1_000_000].map(|count| {
-        let label = format!("{count} dots of {ACTORS} actors in any order");
-        inserts(label, &dense_dots(count))
-    });
-    let apart = inserts("100000 dots far apart".to_owned(), &random_dots(100_000));
-    dense.into_iter().chain([apart]).collect()
+    let mut in_order = dense_dots(10_000);
+    in_order.sort_unstable_by_key(|(actor, counter)| (*counter, *actor));
+
+    vec![
+        inserts(format!("10000 dots of {ACTORS} actors in order"), &in_order),
+        inserts(format!("10000 dots of {ACTORS} actors in any order"), &dense_dots(10_000)),
+        inserts("100000 dots far apart".to_owned(), &random_dots(100_000)),
+    ]
 }
 
 fn inserts(label: String, dots: &[(u64, u64)]) -> Contest {
     let entrants = vec![
         insert_entrant::<CausalContext<u64>>("quorate", dots.to_vec()),
+        insert_entrant::<dson::CausalContext>("dson", dots.to_vec()),
         insert_entrant::<BTreeSet<(u64, u64)>>("BTreeSet", dots.to_vec()),
     ];
     Contest { label, operations: dots.len() as u64, entrants }
@@ -47,15 +50,14 @@ fn inserts(label: String, dots: &[(u64, u64)]) -> Contest {
 
 /// A set of dots. A dot is an actor and a counter.
 trait DotSet: Default {
-    /// Returns whether the dot is new.
-    fn add(&mut self, actor: u64, counter: u64) -> bool;
+    fn add(&mut self, actor: u64, counter: u64);
     fn has(&self, actor: u64, counter: u64) -> bool;
     fn size(&self) -> u64;
 }
 
 impl DotSet for CausalContext<u64> {
-    fn add(&mut self, actor: u64, counter: u64) -> bool {
-        Dot::new(actor, counter).is_some_and(|dot| self.insert(dot))
+    fn add(&mut self, actor: u64, counter: u64) {
+        self.insert(Dot::new(actor, counter).expect("counters start at 1"));
     }
 
     fn has(&self, actor: u64, counter: u64) -> bool {
@@ -67,9 +69,29 @@ impl DotSet for CausalContext<u64> {
     }
 }
 
+/// Its manual records observed dots with `extend`.
+impl DotSet for dson::CausalContext {
+    fn add(&mut self, actor: u64, counter: u64) {
+        self.extend([dson_dot(actor, counter)]);
+    }
+
+    fn has(&self, actor: u64, counter: u64) -> bool {
+        self.dot_in(dson_dot(actor, counter))
+    }
+
+    fn size(&self) -> u64 {
+        self.dot_count()
+    }
+}
+
+fn dson_dot(actor: u64, counter: u64) -> dson::Dot {
+    let node = u8::try_from(actor).expect("there are few actors");
+    dson::Dot::mint(dson::Identifier::new(node, 0), counter)
+}
+
 impl DotSet for BTreeSet<(u64, u64)> {
-    fn add(&mut self, actor: u64, counter: u64) -> bool {
-        self.insert((actor, counter))
+    fn add(&mut self, actor: u64, counter: u64) {
+        self.insert((actor, counter));
     }
 
     fn has(&self, actor: u64, counter: u64) -> bool {
@@ -86,20 +108,19 @@ fn insert_entrant<S: DotSet>(name: &'static str, dots: Vec<(u64, u64)>) -> Entra
     Entrant::prepared(name, move |times| {
         let mut work = Measurement::default();
         for _ in 0..times {
-            let (time, (set, inserted)) = timed(|| {
+            let (time, set) = timed(|| {
                 let mut set = S::default();
-                let mut inserted = 0;
                 for (actor, counter) in &dots {
-                    inserted += u64::from(set.add(*actor, *counter));
+                    set.add(*actor, *counter);
                 }
-                (set, inserted)
+                set
             });
 
             let has_sample = dots.iter().step_by(100).all(|(actor, counter)| set.has(*actor, *counter));
             assert!(has_sample && !set.has(0, u64::MAX), "{name} has other dots than were inserted");
 
             work.time += time;
-            work.sum += inserted + set.size();
+            work.sum += set.size();
         }
         work
     })
@@ -114,9 +135,8 @@ mod tests {
     struct Counter(u64);
 
     impl DotSet for Counter {
-        fn add(&mut self, _: u64, _: u64) -> bool {
+        fn add(&mut self, _: u64, _: u64) {
             self.0 += 1;
-            true
         }
 
         fn has(&self, _: u64, _: u64) -> bool {
