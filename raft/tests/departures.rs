@@ -164,6 +164,18 @@ pub(crate) fn a_node_that_removes_itself_reports_that_once_even_if_the_others_ha
     }
 }
 
+#[test]
+fn a_compaction_forgets_the_address_of_a_removed_node() {
+    let mut lab = cluster(|builder| builder);
+    add_learner(&mut lab, D);
+    outcome(&mut lab, A, Command::ChangeMembership(vec![Change::Remove { id: D }]));
+    assert!(node(&lab, A).address(D).is_some());
+
+    let upto = node(&lab, A).status().delivered;
+    outcome(&mut lab, A, Command::Compact { upto, state: "state".into() });
+    assert_eq!(node(&lab, A).address(D), None);
+}
+
 /// If its process exited earlier, the others would wait for an election timeout.
 #[test]
 pub(crate) fn a_leader_reports_its_removal_only_after_it_has_stepped_down() {

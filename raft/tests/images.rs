@@ -3,8 +3,8 @@
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 use quorate_raft::{
-    Durable, Effect, Entry, Image, Index, Lab, LogId, Payload, Record, RecoverError, Snapshot, Stepper, Term,
-    Time,
+    Durable, Effect, Entries, Entry, Image, Index, Lab, LogId, Payload, Record, RecordError, RecoverError,
+    Snapshot, Stepper, Term, Time,
     node::{Builder, Command, Event, RaftNode},
 };
 
@@ -92,6 +92,60 @@ pub(crate) fn a_snapshot_without_chunks_can_only_begin_a_log() {
     ] {
         assert!(RaftNode::absorb(&mut image, record.clone()).is_err(), "{record:?} has led to {image:?}");
     }
+}
+
+#[test]
+fn a_record_that_does_not_follow_from_the_earlier_ones_is_rejected() {
+    let vote = |vote| Record::Vote { term: Term(3), vote };
+    let part = |last, part| Record::Part { last, part, bytes: "chunk".into() };
+    let snapshot = |last, parts, base| Record::Snapshot { last, parts, base, keep: true };
+    let append = |first| Record::Append { first, entries: Entries::new(), committed: Index::ZERO };
+    let out_of_order = |part| Err(RecordError::PartOutOfOrder { part, before: 1 });
+    let unfit = |last: LogId| Err(RecordError::Unfit { last: last.index });
+    let last = id(2, 7);
+    let end = id(2, u64::MAX);
+
+    for (first, second, expected) in [
+        (vote(Some(A)), vote(Some(A)), Ok(())),
+        (vote(Some(A)), vote(Some(B)), Err(RecordError::SecondVote { term: Term(3) })),
+        (vote(Some(A)), vote(None), Err(RecordError::SecondVote { term: Term(3) })),
+        (
+            vote(None),
+            append(Index(0)),
+            Err(RecordError::Gap { first: Index(0), base: Index(0), last: Index(5) }),
+        ),
+        (part(last, 0), part(last, 2), out_of_order(2)),
+        (part(last, 0), part(id(2, 8), 1), out_of_order(1)),
+        (part(last, 0), snapshot(last, 1, id(2, 5)), Ok(())),
+        (part(last, 0), snapshot(last, 2, id(2, 5)), out_of_order(2)),
+        (part(last, 0), snapshot(id(2, 8), 1, id(2, 5)), out_of_order(1)),
+        (part(last, 0), snapshot(last, 1, id(1, 5)), unfit(last)),
+        (part(id(2, 4), 0), snapshot(id(2, 4), 1, id(2, 5)), unfit(id(2, 4))),
+        (part(end, 0), snapshot(end, 1, id(2, 5)), unfit(end)),
+    ] {
+        let mut image = Image { base: LogId::ZERO, ..image(None) };
+        RaftNode::absorb(&mut image, first.clone()).unwrap();
+        let absorbed = RaftNode::absorb(&mut image, second.clone());
+        assert_eq!(absorbed, expected.map_err(RecoverError::Record), "{second:?} after {first:?}");
+    }
+}
+
+#[test]
+fn only_a_higher_term_discards_an_incomplete_snapshot() {
+    for (term, is_kept) in [(Term(3), true), (Term(4), false)] {
+        let mut image = Image { partial: Some((id(2, 20), vec!["chunk".into()])), ..image(None) };
+        RaftNode::absorb(&mut image, Record::Vote { term, vote: Some(B) }).unwrap();
+        assert_eq!(image.partial.is_some(), is_kept, "a vote in term {term}");
+    }
+}
+
+/// An older release does not know the mark of a rejoin, and has stored entries despite it.
+#[test]
+fn a_node_with_a_log_requests_no_barrier() {
+    let mut marked = Image::default();
+    marked.rejoin_if_empty(7);
+    let image = Image { incarnation: marked.incarnation, ..image(Some(id(2, 5))) };
+    assert!(!builder(A).start(image, 1, Time::ZERO).unwrap().is_rejoining());
 }
 
 /// The first node is then started with the wrong list, which the membership in its snapshot overrides.

@@ -302,6 +302,7 @@ fn progress_names_a_member_that_never_answered() {
     let progress = node(&lab, A).progress().map(|peer| (peer.id, peer.matched, peer.last_contact.is_some()));
     assert!(progress.eq([(B, last, true), (C, last, true), (D, Index::ZERO, false)]));
     assert_eq!(node(&lab, B).progress().count(), 0);
+    assert_eq!(node(&lab, A).copied_by(D), None);
 }
 
 #[test]
