@@ -344,3 +344,19 @@ pub(crate) fn a_replay_takes_one_snapshot() {
     }
     assert_eq!(snapshots, 1);
 }
+
+#[test]
+fn the_log_that_a_compaction_keeps_can_be_trimmed_or_limited() {
+    let mut lab = Lab::new(2);
+    lab.elect(id(1));
+    write_and_compact(&mut lab);
+    write_and_compact(&mut lab);
+    assert_eq!(lab.raft(id(1)).log_bytes_after(Index(1)), 2 * 64);
+
+    lab.raft_mut(id(1)).trim_log(Index(2));
+    assert_eq!(lab.status(id(1)).first, Index(3));
+
+    lab.raft_mut(id(1)).limit_retained_log(0);
+    write_and_compact(&mut lab);
+    assert!(is_compacted(&lab));
+}

@@ -4,7 +4,7 @@ use quorate_machine::Tag;
 use quorate_quorum::Voters;
 use quorate_raft::{Body, Event, Index, Message, Refusal, Role};
 
-use crate::lab::{ELECTION, HEARTBEAT, Lab, Packet, id};
+use crate::lab::{ELECTION, HEARTBEAT, Lab, Packet, carries_entries, id};
 
 /// n1 leads, and knows that all members support membership changes.
 pub(crate) fn led(nodes: usize, initial: u64) -> Lab {
@@ -344,7 +344,8 @@ pub(crate) fn an_older_version_is_not_removed_without_a_majority() {
     let refused = lab.change(id(1), |members| members.remove(id(3)));
     let write = lab.propose(id(1), "on");
     lab.run();
-    assert!(matches!(lab.outcome(refused), Some(Event::Refused { refusal: Refusal::Silent { .. }, .. })));
+    let silent = Refusal::Silent { node: id(3) };
+    assert!(matches!(lab.outcome(refused), Some(Event::Refused { refusal, .. }) if *refusal == silent));
     assert!(is_done(&lab, write));
 }
 
@@ -600,4 +601,23 @@ pub(crate) fn proposals_in_flight_survive_a_transfer() {
     assert!(is_done(&lab, earlier));
     assert!(writes.into_iter().all(|write| is_done(&lab, write)));
     assert_eq!(lab.applied(id(1)).len(), 4);
+}
+
+/// n2 has the entry that adds it, but misses a later one while the change waits for n3.
+#[test]
+fn a_joining_node_gets_no_vote_while_it_lags_by_more_than_two_election_timeouts() {
+    for (heartbeats, voters) in [(2, vec![1, 2, 3]), (13, vec![1])] {
+        let mut lab = led(3, 1);
+        lab.isolate(id(3));
+        lab.change(id(1), |members| members.add(id(2), "n2")?.add(id(3), "n3"));
+        lab.run_heartbeats(id(1), 2);
+
+        lab.lose(|packet| packet.to == id(3) || carries_entries(packet));
+        lab.propose(id(1), "missed");
+        lab.run_heartbeats(id(1), heartbeats);
+
+        lab.lose(|packet| packet.to == id(2) && carries_entries(packet));
+        lab.run_heartbeats(id(1), 3);
+        assert_eq!(lab.voters(id(1)), voters);
+    }
 }

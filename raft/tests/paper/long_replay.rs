@@ -4,7 +4,7 @@ use core::convert::Infallible;
 
 use bytes::Bytes;
 use quorate_machine::NodeId;
-use quorate_raft::{Body, Event};
+use quorate_raft::{Body, Event, Index};
 
 use crate::lab::{Lab, id};
 
@@ -104,4 +104,27 @@ fn the_new_snapshot_reaches_a_follower_that_replays_in_mid_transfer() {
     lab.run_heartbeats(id(1), 20);
     assert_eq!(lab.disk(id(3)).snapshot.as_ref().expect("a snapshot").parts(), state);
     assert_eq!(lab.applied(id(3)), ["missed"]);
+}
+
+#[test]
+fn only_a_long_log_is_replayed_and_only_by_a_node_with_checkpoints_that_has_applied_nothing() {
+    let snapshot_bytes = OLD_STATE.concat().len();
+    for (log_bytes_max, applied, has_checkpoints, replays) in [
+        (snapshot_bytes - 1, 0, true, true),
+        (snapshot_bytes, 0, true, false),
+        (1_000, 0, false, false),
+        (1_000, 2, true, false),
+    ] {
+        let mut lab = with_long_logs();
+        lab.restart_with(id(1), |config| {
+            config.log_bytes_max = log_bytes_max;
+            config.applied = Index(applied);
+        });
+        if has_checkpoints {
+            lab.expect_checkpoints(id(1));
+        }
+
+        let result = lab.raft_mut(id(1)).compact_before_start(|_, _| Err("replayed"));
+        assert_eq!(result.is_err(), replays, "{log_bytes_max} bytes, {applied} applied");
+    }
 }

@@ -6,6 +6,7 @@ mod catch_up;
 mod changes;
 mod clients;
 mod commitment;
+mod digests;
 mod early;
 mod elections;
 mod joining;

@@ -322,3 +322,12 @@ pub(crate) fn a_node_rejoins_until_the_barrier_is_on_its_disk() {
     lab.sync(id(3));
     assert!(!lab.raft(id(3)).is_rejoining());
 }
+
+#[test]
+fn a_leader_lists_a_member_as_rejoining_until_it_has_the_barrier() {
+    let mut lab = admitted();
+    assert!(lab.raft(id(1)).rejoining_members().eq([id(3)]));
+
+    lab.run_heartbeats(id(1), 6);
+    assert_eq!(lab.raft(id(1)).rejoining_members().count(), 0);
+}

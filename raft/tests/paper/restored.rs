@@ -350,3 +350,17 @@ pub(crate) fn a_leader_takes_no_other_batch_with_the_same_number_for_a_duplicate
     lab.run();
     assert!(matches!(lab.outcome(write), Some(Event::Unknown { .. })), "{:?}", lab.outcome(write));
 }
+
+#[test]
+fn a_follower_takes_the_new_entries_of_an_append_that_begins_before_its_snapshot() {
+    let mut lab = follower(true);
+    receive(&mut lab, 2, 3, append(at(1, 1), &[1, 3, 3, 3, 3], 4));
+    assert_eq!(lab.status(id(1)).last, at(3, 6));
+}
+
+#[test]
+fn a_read_index_for_another_incarnation_stops_no_node() {
+    let mut lab = follower(false);
+    receive(&mut lab, 2, 3, Body::AnsweredRead { incarnation: 9, sequence: 1, index: Index(2) });
+    assert_eq!(reason(&lab, id(1)), None);
+}
