@@ -1,16 +1,18 @@
-//! Settings from configuration files.
+//! Settings from configuration files and from text, and their limits.
 #![allow(clippy::unwrap_used, reason = "a test fails loudly")]
 
 use core::time::Duration;
 
 use quorate_phi_detector::{
-    NodeId, Threshold,
+    Detector, NodeId, Threshold, Time,
+    calibration::Calibration,
     memory::{Beyond, Decay, Window},
     model::{
         AnyModel, Chen, Exponential, Normal, Tail, Timeout,
         compatible::{Akka, Cassandra, Chitchat},
     },
-    monitor::Config,
+    monitor::{Config, Monitor},
+    trace::{Spread, Trace, TraceConfig},
 };
 use quorate_sim::harness::formats::through_both;
 use serde::de::DeserializeOwned;
@@ -93,4 +95,61 @@ fn invalid_settings_are_rejected() {
     );
     rejects::<Config<AnyModel>>(monitor("beat", json!("on")), "expected \"off\"");
     rejects::<Config<AnyModel>>(monitor("beats", secs(1)), "unknown field `beats`");
+}
+
+#[test]
+fn a_threshold_is_written_and_parsed_as_its_phi() {
+    let threshold = Threshold::new(12.5).unwrap();
+    assert_eq!(threshold.to_string(), "12.5");
+    assert_eq!("12.5".parse(), Ok(threshold));
+
+    for text in ["", "eight", "0", "NaN"] {
+        assert!(text.parse::<Threshold>().is_err(), "{text:?}");
+    }
+}
+
+fn levels(count: usize) -> Vec<Threshold> {
+    (1..).take(count).map(|phi| Threshold::new(f64::from(phi)).unwrap()).collect()
+}
+
+fn monitor_starts(change: impl FnOnce(&mut Config<Normal>)) -> bool {
+    let mut config = Config::for_interval(NodeId(1), Duration::from_secs(1)).unwrap();
+    change(&mut config);
+    Monitor::new(config, 1, Time::ZERO).is_ok()
+}
+
+fn learns(model: impl Into<AnyModel>, interval: Duration) -> bool {
+    let mut peer = Detector::new(model.into());
+    peer.heartbeat(Time::ZERO);
+    peer.heartbeat(Time::ZERO + interval);
+    peer.counts().dropped == 0
+}
+
+#[test]
+fn each_limit_is_accepted_and_one_more_is_not() {
+    let second = Duration::from_secs(1);
+    let window = Window::new(100, second).unwrap();
+    let decaying = Normal::new(Decay::new(100, second).unwrap(), second, second / 2).unwrap();
+    let tail = Tail::new(window, second, second / 2).unwrap();
+
+    for excess in [0, 1_u8] {
+        let count = |limit: usize| limit + usize::from(excess);
+        let span = |limit: Duration| limit + Duration::from_nanos(excess.into());
+        let day = span(second * 86_400);
+        let regimes = TraceConfig { jitter: vec![Spread::None; count(16)], ..TraceConfig::default() };
+
+        let limits = [
+            ("levels", monitor_starts(|config| config.levels = levels(count(16)))),
+            ("peers", monitor_starts(|config| config.peers_max = count(1 << 24))),
+            ("beat", monitor_starts(|config| config.beat = Some(day))),
+            ("stall", monitor_starts(|config| config.stall = Some(day))),
+            ("thresholds of a calibration", Calibration::new(&levels(count(64))).is_ok()),
+            ("regimes of a trace", Trace::new(regimes, 1).is_ok()),
+            ("longest interval of `Decay`", learns(decaying, span(second))),
+            ("longest interval of `Tail`", learns(tail, span(second))),
+        ];
+        for (name, is_accepted) in limits {
+            assert_eq!(is_accepted, excess == 0, "{name}, {excess} beyond the limit");
+        }
+    }
 }

@@ -255,6 +255,10 @@ fn regular_batches_do_not_move_the_schedule() {
     for sent in 1_001..=1_200_u64 {
         assert_eq!(receive(&mut peer, sent.next_multiple_of(20), sent), sent + 31, "heartbeat {sent}");
     }
+
+    // The next batches have one heartbeat each, so a queue is filling.
+    receive(&mut peer, 1_220, 1_201);
+    assert_eq!(receive(&mut peer, 1_240, 1_202), 1_240, "an overdue heartbeat is trusted");
 }
 
 /// After a stall of 40 s, the queue drains in batches of six. The third batch is 6 s late.

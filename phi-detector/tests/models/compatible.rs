@@ -189,6 +189,16 @@ fn excuse_gives_akkas_timeouts() {
     assert!(plain > excusing + 1_000.0, "without `excuse`, pauses are learned");
 }
 
+#[test]
+fn the_akka_model_learns_intervals_up_to_the_timeout_of_a_new_peer() {
+    for settings in [Akka::default(), Akka { min_std_deviation: ms(400), ..NO_PAUSE }] {
+        let peer = heard(akka(settings), &[0]);
+        let timeout = peer.deadline(&settings.threshold().unwrap()).unwrap().since(at(0));
+        let longest = peer.model().memory().longest();
+        near("the longest interval", longest.as_secs_f64(), timeout.as_secs_f64(), 1e-6);
+    }
+}
+
 /// Means and variances from the tests of Akka's heartbeat history.
 #[test]
 fn windows_keep_the_same_intervals_as_akka() {

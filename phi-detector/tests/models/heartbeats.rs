@@ -1,9 +1,13 @@
 //! The detector of one peer, with any order of heartbeats.
 
 use quorate_machine::{Rng, Time};
-use quorate_phi_detector::{Beat, Detector, Model as _, Stamp, Threshold, model::AnyModel};
+use quorate_phi_detector::{
+    Beat, Counts, Detector, Model as _, Stamp, Threshold,
+    memory::Beyond,
+    model::{AnyModel, Exponential, Timeout},
+};
 
-use super::kinds::{all, thresholds};
+use super::kinds::{all, ms, thresholds, window};
 
 /// A reference model of the heartbeats received so far.
 #[derive(Default)]
@@ -176,5 +180,24 @@ fn no_suspicion_before_the_first_heartbeat() {
         let deadline = peer.deadline(&thresholds()[9]);
         // At the end of representable time, there is no later instant.
         assert!(deadline.is_none() || horizon == 0, "{name}: {deadline:?}");
+    }
+}
+
+#[test]
+fn an_interval_above_the_maximum_is_counted() {
+    let limited = |beyond| Exponential::new(window(10, ms(1_000)).with_beyond(beyond), ms(100)).unwrap();
+    let none = Counts::default();
+    let cases: [(AnyModel, Counts); 3] = [
+        (limited(Beyond::Drop).into(), Counts { dropped: 1, ..none }),
+        (limited(Beyond::Clamp).into(), Counts { clamped: 1, ..none }),
+        // A timeout has no maximum.
+        (Timeout::new(ms(1_000)).unwrap().into(), none),
+    ];
+    for (model, counts) in cases {
+        let mut peer = Detector::new(model);
+        for millis in [0, 1_000, 2_001] {
+            peer.heartbeat(Time::ZERO + ms(millis));
+        }
+        assert_eq!(peer.counts(), counts, "{model:?}");
     }
 }

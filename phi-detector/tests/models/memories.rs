@@ -21,6 +21,8 @@ fn window_statistics_match_the_recorded_intervals() {
     for (samples, longest, beyond) in [
         (1, ms(10_000), Beyond::Drop),
         (100, ms(60), Beyond::Clamp),
+        // The longest interval would be rounded up to 2²⁶ units.
+        (10, Duration::from_nanos((1 << 27) - 1), Beyond::Clamp),
         (1000, ms(10_000), Beyond::Drop),
         (4096, Window::LONGEST_MAX, Beyond::Clamp),
     ] {
@@ -82,6 +84,7 @@ fn decaying_memories_are_weighted_means() {
         let interval = chance.below(1_000_000_000) as f64;
         #[allow(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "it was whole")]
         decay.push(&mut stats, &mut [], interval as u64);
+        assert_eq!(decay.len(&stats), nth.min(50));
         let share = 1.0 / f64::from(nth.min(50));
         for (weight, _) in &mut weighted {
             *weight *= 1.0 - share;
@@ -102,6 +105,12 @@ fn decaying_memories_are_weighted_means() {
     let learned = decay.push(&mut stats, &mut [], 10_000_000_001);
     assert_eq!(learned, Learned::Dropped);
     assert_eq!(stats, before);
+}
+
+#[test]
+fn a_timeout_and_a_decaying_memory_need_no_ring_buffer() {
+    assert_eq!(Timeout::new(ms(1_000)).unwrap().slots(), 0);
+    assert_eq!(Decay::new(50, ms(1_000)).unwrap().slots(), 0);
 }
 
 #[test]
@@ -153,7 +162,8 @@ fn spans_may_be_of_any_scale() {
             let [mut one, mut other] = [small, large].map(super::kinds::Peer::new);
             let mut chance = Rng::new(u64::from(bits));
             for nth in 0..300 {
-                let mut sample = Trace::Losses.sample(&mut chance, nth, 300);
+                let trace = if nth % 150 < 75 { Trace::Losses } else { Trace::Jitter };
+                let mut sample = trace.sample(&mut chance, nth, 300);
                 // Use whole units, so that nothing is rounded.
                 sample.interval &= !0xffff;
                 one.observes(sample);

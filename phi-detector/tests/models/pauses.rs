@@ -140,6 +140,20 @@ pub(crate) fn a_brief_rise_of_the_delay_does_not_restart_the_window() {
     assert_eq!(deadline, Some(Time::ZERO + ms((PHASE + 1) * INTERVAL + 6 + 30)));
 }
 
+/// 85 heartbeats are on time, and 16 are 100 ms late. The mean of the first hundred expects the last one 15 ms late.
+#[test]
+fn a_lasting_rise_of_the_delay_restarts_the_window_only_beyond_the_margin() {
+    for (margin, arrivals) in [(85, 101), (84, 1)] {
+        let model = Chen::new(1_000, ms(INTERVAL), ms(margin)).unwrap();
+        let mut receiver = Receiver { peer: Detector::new(model), now: 0 };
+        for sequence in 1..=101 {
+            let delay = if sequence > 85 { 100 } else { 0 };
+            receiver.receive(sequence * INTERVAL + delay, sequence);
+        }
+        assert_eq!(receiver.peer.stats().arrivals(), arrivals, "with a margin of {margin} ms");
+    }
+}
+
 /// A pause within the shift is at first learned like jitter, so the margin must also cover one interval.
 #[test]
 fn a_wider_margin_tolerates_pauses_of_any_length() {

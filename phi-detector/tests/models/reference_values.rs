@@ -93,6 +93,9 @@ pub(crate) fn normal_phi_is_known_to_four_places() {
     for (phi, known) in DEVIATIONS {
         let threshold = Threshold::new(phi).unwrap();
         compare("the quantile", phi, threshold.deviations(), known);
+
+        let smaller = f64::from_bits(threshold.deviations().to_bits() - 1);
+        assert!(gauss::phi(smaller) < phi, "fewer deviations reach {phi} too");
     }
 }
 

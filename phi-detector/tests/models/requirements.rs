@@ -140,7 +140,14 @@ fn intervals_are_as_long_as_can_be() {
         before = interval;
     }
 
-    let asked = Requirements { detection: ms(0), recurrence: ms(1), duration: ms(1) };
+    // A mistake lasts until the next heartbeat, and at most a thousand may be sent within the detection time.
+    for (detection, is_reachable) in [(1_000, true), (2_000, false)] {
+        let asked = Requirements { detection: ms(detection), recurrence: ms(1), duration: ms(2) };
+        let result = Chen::for_requirements(100, &asked, &network);
+        assert_eq!(result.is_ok(), is_reachable, "{asked:?}: {result:?}");
+    }
+
+    let asked = Requirements { detection: ms(0), recurrence: ms(0), duration: ms(1) };
     assert_eq!(Chen::for_requirements(100, &asked, &network), Err(ConfigureError::Unreachable));
     assert_eq!(of(1, u64::MAX / 2), Err(ConfigureError::Unreachable));
     for loss in [1.0, -0.1, f64::NAN, f64::INFINITY] {

@@ -128,6 +128,23 @@ pub(crate) fn outliers_do_not_distort_the_normal_intervals() {
     assert!(plain >= 3.0 * clean, "{plain} ms in the normal model, {clean} without stalls");
 }
 
+/// Without jitter the deviation is its minimum of 1 ms, so the limit is 104 ms.
+#[test]
+fn an_outlier_exceeds_the_mean_by_more_than_four_deviations() {
+    let model = tail(100);
+    for (interval, outliers) in [(104_000_000, 0), (104_001_000, 1)] {
+        let mut ring = vec![0; model.slots()];
+        let mut stats = TailStats::default();
+        assert!(stats.is_empty());
+
+        for interval in [Trace::INTERVAL; 20].into_iter().chain([interval]) {
+            model.observe(&mut stats, &mut ring, Sample { interval, missed: 0 });
+        }
+        assert!(!stats.is_empty());
+        assert_eq!(stats.outliers(), outliers, "after {interval} ns");
+    }
+}
+
 /// One heartbeat in six is lost. The heartbeat after a loss counts as a normal one.
 #[test]
 fn lost_heartbeats_do_not_lengthen_the_normal_interval() {

@@ -110,6 +110,11 @@ fn assert_agrees(quality: &Quality, looked: &Looked) {
     );
     assert_eq!(quality.query_accuracy().is_some(), looked.up > 0);
     assert_eq!(quality.mistake_rate().is_some(), looked.up > 0);
+    if let Some(rate) = quality.mistake_rate() {
+        let seconds = Duration::from_nanos(u64::try_from(looked.up).unwrap()).as_secs_f64();
+        let mistakes = f64::from(u32::try_from(looked.mistakes).unwrap());
+        assert!((rate * seconds - mistakes).abs() < 1e-6, "{mistakes} in {seconds} s are {rate} per second");
+    }
 
     // The mean over all instants in the good periods.
     let total: u64 = looked.good.iter().sum();

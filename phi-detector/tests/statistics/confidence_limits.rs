@@ -40,7 +40,7 @@ fn limits_have_the_risk_they_claim() {
                 }
                 _ => panic!("{limits:?} after {hits} of {trials}"),
             }
-            assert!(worst <= 1e-9, "{limits:?} after {hits} of {trials} has another risk: {worst:e}");
+            assert!(worst <= 1e-10, "{limits:?} after {hits} of {trials} has another risk: {worst:e}");
         }
     }
 }
@@ -111,5 +111,12 @@ fn limits_for_large_counts_match_reference_values() {
             limits.low >= 0.0 && limits.low <= high && high.is_finite(),
             "{limits:?} after {hits} of {trials} with {confidence}"
         );
+    }
+}
+
+#[test]
+fn a_confidence_out_of_range_is_clamped() {
+    for (confidence, used) in [(0.0, 0.5), (1.0, 1.0 - 1e-12), (f64::NAN, 0.95)] {
+        assert_eq!(Limits::of(3, 10, confidence), Limits::of(3, 10, used), "{confidence}");
     }
 }

@@ -85,6 +85,15 @@ pub(crate) fn stale_heartbeats_are_no_trials() {
 }
 
 #[test]
+fn two_late_heartbeats_in_two_hundred_measure_a_phi_of_two() {
+    let mut calibration = Calibration::new(&thresholds(&[1.0])).unwrap();
+    for nth in 0..200 {
+        calibration.count(if nth < 2 { 1.5 } else { 0.5 });
+    }
+    assert_eq!(calibration.levels()[0].measured(), Some(2.0));
+}
+
+#[test]
 fn counts_merge_by_threshold() {
     let new = |all: &[f64]| Calibration::new(&thresholds(all)).unwrap();
     let mut one = new(&[1.0, 2.0]);

@@ -87,6 +87,19 @@ fn traces_have_the_configured_distribution() {
     }
 }
 
+/// A regime ends between two heartbeats with probability 1 − e^−0.1, and every second time the other one follows.
+/// So 4,000 heartbeats see 190 ± 13.5 · 5 changes.
+#[test]
+fn regimes_last_for_the_configured_time() {
+    let jitter = vec![Spread::None, Spread::Normal { deviation: Duration::from_millis(1) }];
+    let config = TraceConfig { jitter, regime: Duration::from_secs(10), ..TraceConfig::default() };
+    let trace = Trace::new(config, 1).unwrap().take(4_000);
+    let is_delayed: Vec<bool> = trace.map(|heartbeat| heartbeat.at > heartbeat.sent).collect();
+
+    let changes = is_delayed.windows(2).filter(|pair| pair[0] != pair[1]).count();
+    assert!(changes.abs_diff(190) <= 68, "{changes} changes");
+}
+
 /// A sender sends its heartbeats in order and never two at once, however late it is and however short its
 /// sleep.
 #[test]
@@ -167,7 +180,10 @@ fn traces_handle_crashes_drift_and_extreme_settings() {
     let refused = |config| Trace::new(config, 1).err();
     let long = day + Duration::from_nanos(1);
     let sane = TraceConfig::default;
-    assert_eq!(refused(TraceConfig { interval: Duration::ZERO, ..sane() }), Some(TraceError::Interval));
+    for (pace, slack) in [(Pace::Ticks, Spread::Uniform { width: day }), (Pace::Sleeps, Spread::None)] {
+        let config = TraceConfig { interval: Duration::ZERO, pace, slack, ..sane() };
+        assert_eq!(refused(config), Some(TraceError::Interval), "{pace:?}");
+    }
     assert_eq!(refused(TraceConfig { transit: long, ..sane() }), Some(TraceError::Span { span: long }));
     for regimes in [0, 17] {
         let jitter = vec![Spread::None; regimes];
