@@ -170,22 +170,36 @@ pub(crate) fn an_overdue_heartbeat_keeps_the_deadline_of_an_extra_one() {
     assert_eq!(lab.node(WATCHER).expect("it runs").due(PEER), due);
 }
 
-/// The first heartbeat is ten seconds late. When it leaves the window, the numbered deadline moves before the extra one.
-/// The pause has missed no timer, so the monitor cannot tell it from idle time.
-#[test]
-fn a_deadline_that_falls_back_to_an_extra_one_leaves_time_to_read_a_backlog() {
+/// The first heartbeat is ten seconds late. When it leaves the window at 6.2 s, the numbered deadline moves before the
+/// extra one, which is at 6.25 s.
+fn falling_back_to_an_extra_one() -> Pair {
     let mut lab: Pair = Lab::new();
     let model = Chen::new(3, SECOND, SECOND / 2).expect("usable");
     lab.start(WATCHER, Config { model, ..config(WATCHER) }).expect("usable");
     lab.submit(WATCHER, WATCH);
 
-    let before_pause = [(1_000, Some(1)), (2_000, Some(12)), (3_000, Some(13)), (4_750, None)];
-    let backlog = [(6_200, Some(14)), (6_260, None)];
-    for (millis, sequence) in before_pause.into_iter().chain(backlog) {
+    let heartbeats =
+        [(1_000, Some(1)), (2_000, Some(12)), (3_000, Some(13)), (4_750, None), (6_200, Some(14))];
+    for (millis, sequence) in heartbeats {
         let stamp = sequence.map(|sequence| Stamp { generation: 1, sequence });
         lab.submit_after(Duration::from_millis(millis), WATCHER, Command::Heard { peer: PEER, stamp });
     }
+    lab
+}
+
+/// A pause until 6.2 s has missed no timer, so the monitor cannot tell it from idle time.
+#[test]
+fn a_deadline_that_falls_back_to_an_extra_one_leaves_time_to_read_a_backlog() {
+    let mut lab = falling_back_to_an_extra_one();
+    lab.submit_after(Duration::from_millis(6_260), WATCHER, Command::Heard { peer: PEER, stamp: None });
 
     lab.run(7 * SECOND);
     assert!(!has_suspected(&mut lab));
+}
+
+#[test]
+fn a_deadline_that_falls_back_to_an_extra_one_is_at_most_a_quarter_of_the_margin_late() {
+    let mut lab = falling_back_to_an_extra_one();
+    lab.run(Duration::from_millis(6_250 + 500 / 4));
+    assert!(has_suspected(&mut lab));
 }

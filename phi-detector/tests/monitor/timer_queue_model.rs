@@ -98,6 +98,10 @@ fn the_timer_queue_is_an_ordered_set() {
                     }
                 }
                 7 => both.remove(number),
+                8 if rng.below(2) == 0 => {
+                    // The budget runs out, and other operations come before the next step.
+                    both.timers.settle(&mut 1, |number| both.deadlines.get(&number).copied());
+                }
                 _ => {
                     let first = both.settle(length);
                     assert_eq!(first, both.first(), "seed {seed}");
