@@ -19,7 +19,7 @@ use stats_alloc::{INSTRUMENTED_SYSTEM, Region, StatsAlloc};
 static ALLOCATOR: &StatsAlloc<System> = &INSTRUMENTED_SYSTEM;
 
 const SECOND: Duration = Duration::from_secs(1);
-const PEERS: u64 = 1_000;
+const PEERS: u64 = 1_024;
 
 /// Bytes that are allocated or freed while `run` runs.
 fn moved(run: impl FnOnce()) -> usize {
@@ -41,6 +41,10 @@ fn thresholds() -> Vec<Threshold> {
 fn main() -> ExitCode {
     let tests = [
         test("a_detector_reserves_nothing", a_detector_reserves_nothing),
+        test(
+            "the_first_heartbeat_to_a_peer_reserves_nothing",
+            the_first_heartbeat_to_a_peer_reserves_nothing,
+        ),
         test("a_monitor_reserves_once", || println!("{} heartbeats", a_monitor_reserves_nothing(0))),
         test("a_monitor_with_reserved_memory_reserves_nothing", || {
             println!("{} heartbeats", a_monitor_reserves_nothing(usize::try_from(PEERS).unwrap_or(0)));
@@ -58,6 +62,17 @@ fn a_detector_reserves_nothing() {
             assert!(levels.iter().all(|level| peer.deadline(level).is_some()));
         }
     });
+    assert_eq!(bytes, 0);
+}
+
+fn the_first_heartbeat_to_a_peer_reserves_nothing() {
+    let config = Config::new(NodeId(0), model(), thresholds());
+    let mut monitor = Monitor::new(config, 1, Time::ZERO).expect("usable");
+    let mut out = OutboxOf::<Monitor<Normal<Window>>>::new();
+    submit(&mut monitor, &mut out, Time::ZERO, Command::Watch { peer: NodeId(1), duty: Duty::Both });
+
+    let bytes = moved(|| monitor.step(Time::ZERO, Input::Wake, &mut out));
+    assert_eq!(monitor.counts().sent, 1);
     assert_eq!(bytes, 0);
 }
 
