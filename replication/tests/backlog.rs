@@ -375,3 +375,29 @@ pub(crate) fn a_held_write_is_not_rejected_for_siblings_while_its_window_is_full
     assert!(has_succeeded(&lab, held));
     assert_eq!(lab.values(1, "key"), ["new"]);
 }
+
+#[test]
+fn held_writes_of_different_levels_are_issued_in_the_order_of_their_submission() {
+    let mut lab = Lab::with(2, |config| config.value_bytes_max = 4 << 20);
+    for copies in [Copies::All, Copies::Majority] {
+        let value = Some(vec![0; 4 << 20].into());
+        lab.submit(1, Command::Put { key: format!("{copies:?}").into(), value, copies, seen: nobody() });
+    }
+    lab.submit(1, put("key", Some("a"), Copies::All, &nobody()));
+    lab.submit(1, put("key", Some("b"), Copies::Majority, &nobody()));
+
+    let origin = lab.status(1).origin.expect("it has written");
+    lab.receive(2, 1, Message::Have { seen: clock(origin, 2) });
+    assert_eq!(lab.values(1, "key"), ["a", "b"]);
+}
+
+#[test]
+fn anti_entropy_probes_all_peers_only_while_a_command_waits() {
+    for (copies, probes) in [(Copies::One, 1), (Copies::All, 2)] {
+        let mut lab = Lab::new(3);
+        lab.submit(1, put("key", Some("v"), copies, &nobody()));
+        lab.flight.clear();
+        lab.work(SECOND / 10);
+        assert_eq!(lab.count(|envelope| envelope.from == 1), probes);
+    }
+}

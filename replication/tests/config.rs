@@ -42,3 +42,9 @@ fn consistency_levels_are_read_by_name() {
         Some([Copies::One, Copies::Majority, Copies::All])
     );
 }
+
+#[test]
+fn a_cluster_has_at_most_64_members() {
+    assert!(Config::new(NodeId(1), (1..=64).map(NodeId)).validate().is_ok());
+    assert!(Config::new(NodeId(1), (1..=65).map(NodeId)).validate().is_err());
+}

@@ -3,8 +3,11 @@
 use core::time::Duration;
 
 use bytes::Bytes;
-use quorate_machine::NodeId;
-use quorate_replication::store::{Command, Config, Copies, Image, Message, RecoverError, Refusal, Store};
+use quorate_machine::{Durable, NodeId};
+use quorate_replication::{
+    Few,
+    store::{Command, Config, Copies, Image, Message, Record, RecordError, RecoverError, Refusal, Store},
+};
 
 use crate::lab::{Envelope, KEYS, Lab, asks_for_next_part, get, got, nobody, put, refusal, stored};
 
@@ -17,7 +20,9 @@ pub(crate) fn a_node_that_lost_its_disk_gets_everything_and_a_new_origin() {
     lab.wipe(1);
     lab.put(1, "key", "after", &nobody());
     assert!(!lab.has_reported_loss(1));
+    let second = lab.status(1).origin;
     lab.meet(&[1, 2]);
+    assert_eq!(lab.status(1).origin, second, "the lost writes are not of this origin");
     assert!(lab.has_reported_loss(1));
     assert_ne!(lab.status(1).origin, first);
     let mut values = lab.values(2, "key");
@@ -283,4 +288,27 @@ pub(crate) fn the_early_pushes_of_a_lost_disk_are_freed_under_load() {
 
     lab.take_events();
     assert!(value.is_unique());
+}
+
+#[test]
+fn a_wal_that_lacks_a_delta_is_rejected() {
+    let second = Lab::new(2).put_unsent(1, "value").remove(1);
+    let Message::Tell(changes) = second.message else { panic!("it is no push") };
+
+    let record = Record::Learned { from: NodeId(1), is_answer: false, changes };
+    assert_eq!(
+        Store::absorb(&mut Image::default(), record),
+        Err(RecordError::Gap { from: NodeId(1) }.into())
+    );
+}
+
+#[test]
+fn images_with_different_values_are_unequal() {
+    let [first, second] = ["one", "two"].map(|value| {
+        let mut lab = Lab::new(1);
+        lab.put_unsent(1, value);
+        lab.image(1)
+    });
+    assert_ne!(first, second);
+    assert_ne!(Few::one("one"), Few::one("two"));
 }

@@ -4,11 +4,11 @@ use core::time::Duration;
 
 use bytes::Bytes;
 use quorate_replication::{
-    Clock,
+    Clock, NodeId, Origin,
     store::{Command, Copies, Event, Message},
 };
 
-use crate::lab::{Envelope, KEYS, Lab, asks_for_gap, clock, has_keys, nobody, put};
+use crate::lab::{Envelope, KEYS, Lab, asks_for_gap, clock, clocks, has_keys, nobody, put};
 
 const INTERVAL: Duration = Duration::from_millis(100);
 
@@ -136,6 +136,7 @@ pub(crate) fn a_gap_is_requested_again_only_when_the_disk_can_take_it() {
     lab.deliver(|envelope| envelope.to == 1);
     lab.deliver(|envelope| envelope.to == 2);
     assert!(!lab.flight.iter().any(asks_for_gap), "the response would be dropped again");
+    assert_eq!(lab.status(2).counters.dropped, 1);
 
     lab.work(INTERVAL / 10);
     assert!(lab.flight.iter().any(asks_for_gap), "the disk is idle");
@@ -247,4 +248,98 @@ pub(crate) fn a_node_relays_a_push_that_only_one_of_its_peers_lacks() {
         });
     }
     assert_eq!(lab.values(4, "key"), ["value"]);
+}
+
+const fn is_ack(envelope: &Envelope) -> bool {
+    matches!(envelope.message, Message::Have { .. })
+}
+
+#[test]
+fn a_duplicate_is_acknowledged_during_a_sync_and_causes_no_record() {
+    let mut lab = Lab::new(2);
+    lab.put(1, "key", "value", &nobody());
+    let push = lab.flight[0].message.clone();
+    lab.deliver(has_keys);
+    lab.delay_disk(2, Duration::MAX);
+    lab.submit(2, put("own", Some("value"), Copies::One, &nobody()));
+
+    lab.receive(1, 2, push);
+    assert_eq!(lab.count(is_ack), 2);
+
+    lab.meet(&[1, 2]);
+    assert_eq!(lab.unsynced(2).count(), 1, "responses to probes cause no record either");
+}
+
+#[test]
+fn a_relayed_push_is_acknowledged_to_its_author() {
+    let mut lab = Lab::new(3);
+    let Message::Tell(changes) = lab.put_unsent(3, "value").remove(0).message else {
+        panic!("it is no push")
+    };
+
+    lab.receive(1, 2, Message::Answer { round: (0b101 << 61) | (1 << 57), vouches: false, changes });
+    assert_eq!(lab.count(|envelope| is_ack(envelope) && envelope.to == 3), 1);
+}
+
+#[test]
+fn a_push_does_not_replace_the_acknowledgement_of_a_later_record() {
+    let mut lab = Lab::new(2);
+    lab.delay_disk(2, Duration::MAX);
+    lab.submit(2, put("own", Some("value"), Copies::One, &nobody()));
+    let tag = lab.submit(1, put("key", Some("value"), Copies::All, &nobody()));
+    lab.deliver(has_keys);
+
+    lab.delay_disk(2, Duration::ZERO);
+    lab.deliver(|envelope| envelope.to == 1);
+    assert!(matches!(lab.outcome(tag), Some(Event::Stored { .. })));
+}
+
+/// Node 1 reports this many writes in each of its further incarnations. Returns the number of requests for gaps.
+fn report_writes(lab: &mut Lab, lives: u64, writes: u64) -> usize {
+    let counts: Vec<_> = (0..lives).map(|life| (Origin { node: NodeId(1), life }, writes)).collect();
+    lab.receive(1, 2, Message::Have { seen: clocks(&counts) });
+    lab.work(INTERVAL / 10);
+    lab.count(asks_for_gap)
+}
+
+#[test]
+fn a_growing_gap_is_requested_again_only_after_a_useful_response_and_up_to_256_requests() {
+    for (was_useful, lives, requests) in [(false, 1, 1), (true, 1, 2), (true, 300, 256)] {
+        let mut lab = Lab::new(2);
+        if was_useful {
+            lab.flight = lab.put_unsent(1, "value").split_off(1);
+            lab.deliver(|_| true);
+        }
+        report_writes(&mut lab, lives, 1);
+        assert_eq!(report_writes(&mut lab, lives, 2), requests, "{was_useful}, {lives} origins");
+    }
+}
+
+/// One gap is requested, and the other one waits.
+#[test]
+fn the_rejection_of_another_request_starts_no_transfer() {
+    let mut lab = Lab::new(2);
+    lab.flight = lab.put_unsent(1, "value");
+    lab.flight.remove(5);
+    lab.flight.remove(0);
+    lab.deliver(has_keys);
+
+    lab.receive(2, 1, Message::Ask { seen: Clock::default(), after: None, round: 0b101 << 61 });
+    lab.deliver(|envelope| envelope.to == 2);
+    assert_eq!(lab.count(is_transfer_request), 0);
+}
+
+#[test]
+fn the_next_probe_reveals_a_lost_response_however_rare_anti_entropy_is() {
+    for (compare_every, within) in [(INTERVAL, INTERVAL / 2), (100 * INTERVAL, INTERVAL)] {
+        let mut lab = Lab::with(2, |config| config.compare_every = compare_every);
+        lab.work(INTERVAL / 2);
+        lab.flight = lab.put_unsent(1, "value").split_off(1);
+        lab.deliver(has_keys);
+        lab.flight.clear();
+
+        lab.work(within);
+        lab.deliver(|_| true);
+        assert_eq!(lab.status(2).keys, KEYS.len(), "{compare_every:?}");
+    }
 }

@@ -142,6 +142,19 @@ impl Lab {
         }
     }
 
+    /// The number of matching messages in flight.
+    pub(crate) fn count(&self, matches: impl Fn(&Envelope) -> bool) -> usize {
+        self.flight.iter().filter(|envelope| matches(envelope)).count()
+    }
+
+    /// Writes all [`KEYS`] on one node. Returns the messages in flight, which are not delivered.
+    pub(crate) fn put_unsent(&mut self, id: u64, value: &'static str) -> Vec<Envelope> {
+        for key in KEYS {
+            self.put(id, key, value, &nobody());
+        }
+        self.flight.split_off(0)
+    }
+
     /// Delivers everything among these nodes, and loses all other messages.
     pub(crate) fn deliver_among(&mut self, ids: &[u64]) {
         self.deliver(|envelope| ids.contains(&envelope.from) && ids.contains(&envelope.to));

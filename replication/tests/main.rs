@@ -14,6 +14,7 @@ mod clusters;
 mod config;
 #[allow(unreachable_pub, reason = "the tests of the mutants call these as well")]
 mod deletions;
+mod digests;
 #[allow(unreachable_pub, reason = "the tests of the mutants call these as well")]
 mod disks;
 mod flow;

@@ -94,3 +94,8 @@ fn clocks_compare_and_merge_origin_by_origin() {
         assert!(clock.includes(&clock_of(&right)), "{greatest:?} and {right:?}");
     }
 }
+
+#[test]
+fn an_origin_is_displayed_with_the_last_three_digits_of_its_incarnation() {
+    assert_eq!(Origin { node: NodeId(1), life: 54_321 }.to_string(), "n1.321");
+}
