@@ -108,6 +108,16 @@ fn decaying_memories_are_weighted_means() {
 }
 
 #[test]
+fn a_decaying_model_expects_the_mean_interval() {
+    let model = Normal::new(Decay::new(50, ms(1_000)).unwrap(), ms(10), ms(100)).unwrap();
+    let mut peer = super::kinds::Peer::new(model.into());
+    peer.receives(Trace::INTERVAL);
+
+    let expected = peer.model.expected(&peer.stats);
+    assert!((expected - 1e8).abs() < 1.0, "{expected} ns");
+}
+
+#[test]
 fn a_timeout_and_a_decaying_memory_need_no_ring_buffer() {
     assert_eq!(Timeout::new(ms(1_000)).unwrap().slots(), 0);
     assert_eq!(Decay::new(50, ms(1_000)).unwrap().slots(), 0);

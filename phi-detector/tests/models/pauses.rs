@@ -140,6 +140,18 @@ pub(crate) fn a_brief_rise_of_the_delay_does_not_restart_the_window() {
     assert_eq!(deadline, Some(Time::ZERO + ms((PHASE + 1) * INTERVAL + 6 + 30)));
 }
 
+#[test]
+fn a_heartbeat_that_is_exactly_on_schedule_after_a_stall_is_learned() {
+    let model = Chen::new(1_000, ms(INTERVAL), ms(30)).unwrap();
+    let mut receiver = Receiver { peer: Detector::new(model), now: 0 };
+    receiver.receive(INTERVAL, 1);
+    receiver.receive(2 * INTERVAL + SHIFT + 1, 2);
+    assert_eq!(receiver.peer.counts().dropped, 1);
+
+    receiver.receive(20 * INTERVAL, 20);
+    assert_eq!(receiver.peer.counts().dropped, 1);
+}
+
 /// 85 heartbeats are on time, and 16 are 100 ms late. The mean of the first hundred expects the last one 15 ms late.
 #[test]
 fn a_lasting_rise_of_the_delay_restarts_the_window_only_beyond_the_margin() {

@@ -145,6 +145,22 @@ fn an_outlier_exceeds_the_mean_by_more_than_four_deviations() {
     }
 }
 
+/// Between two lost heartbeats φ is constant. At exactly that threshold, a rounding error would add a whole interval.
+#[test]
+fn the_phi_of_a_run_of_losses_is_reached_within_that_run() {
+    let mut peer = Peer::new(tail(100).into());
+    for missed in [0, 0, 0, 1, 0, 2].repeat(20) {
+        peer.observes(Sample { interval: Trace::INTERVAL * u64::from(missed + 1), missed });
+
+        for tenths in 100..150 {
+            let silence = Trace::INTERVAL * tenths / 10;
+            let threshold = threshold(peer.phi(silence));
+            let horizon = peer.horizon(&threshold);
+            assert!(horizon <= silence + 1, "φ is {threshold} after {silence} ns, its horizon {horizon}");
+        }
+    }
+}
+
 /// One heartbeat in six is lost. The heartbeat after a loss counts as a normal one.
 #[test]
 fn lost_heartbeats_do_not_lengthen_the_normal_interval() {

@@ -115,6 +115,11 @@ fn assert_agrees(quality: &Quality, looked: &Looked) {
         let mistakes = f64::from(u32::try_from(looked.mistakes).unwrap());
         assert!((rate * seconds - mistakes).abs() < 1e-6, "{mistakes} in {seconds} s are {rate} per second");
     }
+    if let Some(accuracy) = quality.query_accuracy() {
+        let up = f64::from(u32::try_from(looked.up).unwrap());
+        let mistaken = f64::from(u32::try_from(looked.mistaken).unwrap());
+        assert!((accuracy + mistaken / up - 1.0).abs() < 1e-12, "{mistaken} of {up} ns leave {accuracy}");
+    }
 
     // The mean over all instants in the good periods.
     let total: u64 = looked.good.iter().sum();
