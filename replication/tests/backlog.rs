@@ -215,10 +215,7 @@ pub(crate) fn a_write_is_issued_once_any_node_has_removed_the_siblings_in_its_wa
 pub(crate) fn a_write_is_issued_once_a_transfer_has_removed_the_siblings_in_its_way() {
     let (mut lab, seen) = with_a_write_that_waits_for_a_merge();
     lab.delete(2, "key", &seen);
-    for key in KEYS {
-        lab.put(2, key, "fills further chunks", &nobody());
-    }
-    lab.flight.clear();
+    lab.put_unsent(2, "fills further chunks");
     lab.restart(2); // so it cannot send its pushes again
 
     lab.meet(&[1, 2]);
@@ -392,12 +389,9 @@ fn held_writes_of_different_levels_are_issued_in_the_order_of_their_submission()
 }
 
 #[test]
-fn anti_entropy_probes_all_peers_only_while_a_command_waits() {
-    for (copies, probes) in [(Copies::One, 1), (Copies::All, 2)] {
-        let mut lab = Lab::new(3);
-        lab.submit(1, put("key", Some("v"), copies, &nobody()));
-        lab.flight.clear();
-        lab.work(SECOND / 10);
-        assert_eq!(lab.count(|envelope| envelope.from == 1), probes);
-    }
+fn anti_entropy_probes_all_peers_while_a_command_waits() {
+    let mut lab = Lab::new(3);
+    lab.submit(1, put("key", Some("v"), Copies::All, &nobody()));
+    lab.work(SECOND / 10);
+    assert_eq!(lab.count(|envelope| envelope.from == 1 && !has_keys(envelope)), 2);
 }

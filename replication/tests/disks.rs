@@ -296,10 +296,8 @@ fn a_wal_that_lacks_a_delta_is_rejected() {
     let Message::Tell(changes) = second.message else { panic!("it is no push") };
 
     let record = Record::Learned { from: NodeId(1), is_answer: false, changes };
-    assert_eq!(
-        Store::absorb(&mut Image::default(), record),
-        Err(RecordError::Gap { from: NodeId(1) }.into())
-    );
+    let gap = RecordError::Gap { from: NodeId(1) };
+    assert_eq!(Store::absorb(&mut Image::default(), record), Err(gap.into()));
 }
 
 #[test]

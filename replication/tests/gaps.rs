@@ -12,7 +12,7 @@ use crate::lab::{Envelope, KEYS, Lab, asks_for_gap, clock, clocks, has_keys, nob
 
 const INTERVAL: Duration = Duration::from_millis(100);
 
-const fn is_transfer_request(envelope: &Envelope) -> bool {
+pub(crate) const fn is_transfer_request(envelope: &Envelope) -> bool {
     matches!(envelope.message, Message::Ask { round, .. } if round >> 62 == 0b11)
 }
 
@@ -179,10 +179,7 @@ pub(crate) fn a_transfer_brings_the_pushes_that_no_peer_has_kept() {
 #[test]
 pub(crate) fn a_chunk_that_is_sent_again_does_not_count_for_a_read() {
     let mut lab = Lab::with(2, |config| config.message_bytes_max = 100);
-    for key in KEYS {
-        lab.put(1, key, "value", &nobody());
-    }
-    lab.flight.clear();
+    lab.put_unsent(1, "value");
     lab.restart(2);
     lab.deliver(|envelope| !has_keys(envelope));
 
@@ -197,16 +194,18 @@ pub(crate) fn a_chunk_that_is_sent_again_does_not_count_for_a_read() {
 #[test]
 fn a_request_for_an_impossible_gap_gets_only_a_clock() {
     const GAP: u64 = 0b101 << 61;
+    const TRANSFER: u64 = 0b110 << 61;
 
     let mut lab = Lab::new(2);
     lab.put(1, "key", "value", &nobody());
     let origin = lab.status(1).origin.expect("it has started");
     let cases = [(None, 1), (Some(1), 0), (Some(2), 1), (Some(u64::MAX), (1 << 28) - 1)];
+    let rounds = cases.map(|(first, writes)| (first, GAP | (writes << 28)));
 
-    for (first, writes) in cases {
+    for (first, round) in rounds.into_iter().chain([(Some(u64::MAX), TRANSFER)]) {
         let after = first.map(|first| Box::new(clock(origin, first)));
         lab.flight.clear();
-        lab.receive(2, 1, Message::Ask { seen: Clock::default(), after, round: GAP | (writes << 28) });
+        lab.receive(2, 1, Message::Ask { seen: Clock::default(), after, round });
         assert!(matches!(&lab.flight[..], [response] if !has_keys(response)), "{:?}", lab.flight);
     }
 }
@@ -273,9 +272,8 @@ fn a_duplicate_is_acknowledged_during_a_sync_and_causes_no_record() {
 #[test]
 fn a_relayed_push_is_acknowledged_to_its_author() {
     let mut lab = Lab::new(3);
-    let Message::Tell(changes) = lab.put_unsent(3, "value").remove(0).message else {
-        panic!("it is no push")
-    };
+    let push = lab.put_unsent(3, "value").remove(0);
+    let Message::Tell(changes) = push.message else { panic!("it is no push") };
 
     lab.receive(1, 2, Message::Answer { round: (0b101 << 61) | (1 << 57), vouches: false, changes });
     assert_eq!(lab.count(|envelope| is_ack(envelope) && envelope.to == 3), 1);
@@ -294,17 +292,18 @@ fn a_push_does_not_replace_the_acknowledgement_of_a_later_record() {
     assert!(matches!(lab.outcome(tag), Some(Event::Stored { .. })));
 }
 
-/// Node 1 reports this many writes in each of its further incarnations. Returns the number of requests for gaps.
+/// Node 1 reports this many writes of each of many new origins. Returns the number of requests for gaps.
 fn report_writes(lab: &mut Lab, lives: u64, writes: u64) -> usize {
-    let counts: Vec<_> = (0..lives).map(|life| (Origin { node: NodeId(1), life }, writes)).collect();
+    let origin = |life| Origin { node: NodeId(if life < 300 { 1 } else { 3 }), life };
+    let counts: Vec<_> = (0..lives).map(|life| (origin(life), writes)).collect();
     lab.receive(1, 2, Message::Have { seen: clocks(&counts) });
-    lab.work(INTERVAL / 10);
+    lab.work(INTERVAL);
     lab.count(asks_for_gap)
 }
 
 #[test]
 fn a_growing_gap_is_requested_again_only_after_a_useful_response_and_up_to_256_requests() {
-    for (was_useful, lives, requests) in [(false, 1, 1), (true, 1, 2), (true, 300, 256)] {
+    for (was_useful, lives, requests) in [(false, 1, 1), (true, 1, 2), (true, 400, 256)] {
         let mut lab = Lab::new(2);
         if was_useful {
             lab.flight = lab.put_unsent(1, "value").split_off(1);

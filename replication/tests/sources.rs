@@ -8,7 +8,7 @@ use quorate_replication::store::{Command, Copies};
 use quorate_sim::overload::{Clients, Cluster, Scenario};
 
 use crate::{
-    lab::{Lab, asks_for_gap, get, nobody},
+    lab::{Lab, asks_for_gap, get, nobody, put},
     links::{QuorumsOf, wan},
 };
 
@@ -56,6 +56,7 @@ pub(crate) fn a_returning_node_is_sent_each_missed_write_about_once() {
 /// peers have responded to its probe, in the order of their ids. Its requests for the gap are in flight.
 fn with_gap(nodes: u64, author: u64, writes: usize) -> Lab {
     let mut lab = Lab::new(nodes);
+    lab.run(author, put("0", Some("before the gap"), Copies::All, &nobody()), &lab.all());
     let value = Some(Bytes::from(vec![7; 64 << 10]));
     for key in 0..writes {
         let key = key.to_string().into();
