@@ -1,16 +1,16 @@
 //! Sagas of `quorate-txn`, with an executor in a `Stepper`.
 
-use core::time::Duration;
+use core::{future::ready, time::Duration};
 use std::collections::VecDeque;
 
 use bytes::Bytes;
 use quorate_machine::{Durable, Effect, NodeId, Stepper, Time};
 use quorate_txn::saga::{
     Config, Image, Report,
-    executor::{Act, Command, Event, Executor, Job, Run, Script},
+    executor::{Act, Command, Event, Executor, Job, Results, Run, Script},
 };
 
-use crate::{check, cpu_time};
+use crate::{check, cpu_time, results::Value};
 
 /// How the steps are run.
 #[derive(Clone, Copy)]
@@ -33,12 +33,13 @@ pub(crate) struct Workload {
     pub(crate) concurrent: u64,
 }
 
-/// Runs sagas, and returns the time for it.
-pub(crate) async fn run(workload: &Workload) -> Duration {
-    let script = script(workload.steps);
+/// Runs sagas whose steps pass `value` on, and returns the time for it.
+pub(crate) async fn run<T: Value>(workload: &Workload, value: &T) -> Duration {
+    let (script, last_step) = script(workload.steps, value.clone());
     let config = Config { running_max: usize::MAX, ..Config::new(NodeId(1), vec![script.plan()]) };
     let executor = Executor::recover(config, Image::default(), 1, Time::ZERO).expect("a good configuration");
-    let mut driver = Driver { node: Stepper::new(executor), now: Time::ZERO, runs: VecDeque::new(), done: 0 };
+    let node = Stepper::new(executor);
+    let mut driver = Driver { node, now: Time::ZERO, runs: VecDeque::new(), done: 0, last_results: None };
 
     let mut steps_run = 0;
     let start_time = cpu_time();
@@ -63,14 +64,18 @@ pub(crate) async fn run(workload: &Workload) -> Duration {
 
     assert_eq!(driver.done, workload.sagas);
     check("quorate", steps_run, workload.steps, workload.sagas);
+    if !matches!(workload.calls, Calls::Untyped) {
+        let results = driver.last_results.expect("a saga has ended");
+        assert_eq!(script.result::<T>(&results, last_step).as_ref(), Ok(value));
+    }
     time
 }
 
-/// A sequence of steps. Each takes the result of the previous one.
-fn script(steps: usize) -> Script<(), ()> {
-    let first = |(), _: Job<()>| async { Ok(1_u64) };
-    let next = |(), job: Job<(), u64>| async move { Ok(job.takes) };
-    let undo = |(), _: Job<(), Option<u64>>| async { Ok(()) };
+/// A sequence of steps, and the name of the last. Each takes the result of the previous one, and returns it.
+fn script<T: Value>(steps: usize, value: T) -> (Script<(), ()>, &'static str) {
+    let first = move |(), _: Job<()>| ready(Ok(value.clone()));
+    let next = |(), job: Job<(), T>| async move { Ok(job.takes) };
+    let undo = |(), _: Job<(), Option<T>>| async { Ok(()) };
 
     let mut previous = "0";
     let mut script = Script::new("long").stage([Act::undoable(previous, first, undo)]);
@@ -79,7 +84,7 @@ fn script(steps: usize) -> Script<(), ()> {
         script = script.stage([Act::undoable(name, next, undo).takes(previous)]);
         previous = name;
     }
-    script
+    (script, previous)
 }
 
 /// Drives an executor without a disk: every record counts as durable immediately.
@@ -90,6 +95,7 @@ struct Driver {
     runs: VecDeque<Run>,
     /// The number of sagas that have succeeded.
     done: u64,
+    last_results: Option<Results>,
 }
 
 impl Driver {
@@ -101,7 +107,10 @@ impl Driver {
             match effect {
                 Effect::Persist { ticket: Some(ticket), .. } => self.node.persisted(self.now, ticket),
                 Effect::Emit(Event::Run(run)) => self.runs.push_back(run),
-                Effect::Emit(Event::Ended { outcome: Ok(_), .. }) => self.done += 1,
+                Effect::Emit(Event::Ended { outcome: Ok(results), .. }) => {
+                    self.done += 1;
+                    self.last_results = Some(results);
+                }
                 Effect::Emit(_) | Effect::Persist { .. } | Effect::Send { .. } => {}
             }
         }
