@@ -1,24 +1,30 @@
 //! Compares gossip membership with foca and kinship-core: instructions and bytes, and false positives.
+//! The program `membership` runs the same members through its scenarios.
 
+mod addresses;
 pub mod foca;
 mod group;
 pub mod kinship;
 pub mod quorate;
 
-use std::{net::SocketAddrV4, ops::Range, time::Duration};
+use std::{ops::Range, time::Duration};
 
 use quorate_machine::{Chance, Machine, NodeId, Time};
 use quorate_sim::{Around, Crowd};
 
-pub use self::group::{Group, PHASE_SECONDS};
+use self::addresses::{address, id_at};
+pub use self::{
+    addresses::Addresses,
+    group::{Group, PHASE_SECONDS},
+};
 
 const LATENCY: Range<Duration> = Duration::from_micros(200)..Duration::from_millis(2);
 
-/// The maximum length of a datagram.
-const PACKET_BYTES: usize = 1_400;
+/// The maximum length of a datagram, which is the default of quorate.
+const PACKET_BYTES: usize = 1_350;
 
-/// The port of node 0.
-const PORT: u16 = 7_000;
+/// [`Command::Join`] contacts the nodes whose ids are below this number.
+pub const SEEDS: usize = 3;
 
 /// A member of a group, in one of the crates. It receives and sends encoded messages.
 pub trait Member: Machine<Event = Change> + Sized {
@@ -30,15 +36,45 @@ pub trait Member: Machine<Event = Change> + Sized {
 
     /// What a message puts on the network, without the headers of UDP or TCP.
     fn bytes(message: &Self::Message) -> &[u8];
+
+    /// The part of the protocol to which a message belongs.
+    fn kind(_: &Self::Message) -> &'static str {
+        "all"
+    }
 }
 
-fn address(id: u64) -> SocketAddrV4 {
-    SocketAddrV4::new([10, 0, 0, 1].into(), PORT + u16::try_from(id).expect("a small id"))
+/// The settings of a member of quorate or foca.
+#[derive(Clone, Copy, Debug)]
+pub struct Settings {
+    /// The expected number of members. foca derives its timeouts from it.
+    pub members: usize,
+    /// Whether to use the presets for a WAN.
+    pub is_wan: bool,
+    /// The addresses of quorate. Those of foca are always binary.
+    pub addresses: Addresses,
+    /// Whether foca announces itself to live and dead members as often as we compare tables and ping lost members
+    /// (`heal_every`). Its presets do that three to six times less often, and heal partitions later.
+    pub retunes_foca: bool,
 }
 
-/// The inverse of [`address`].
-fn id_at(port: u16) -> u64 {
-    u64::from(port - PORT)
+impl Settings {
+    /// The presets for a LAN, with addresses as text.
+    pub const fn lan(members: usize) -> Self {
+        Self { members, is_wan: false, addresses: Addresses::Text, retunes_foca: false }
+    }
+}
+
+/// A request to a member of quorate or foca.
+#[derive(Clone, Debug)]
+pub enum Command {
+    /// Joins through the [`SEEDS`].
+    Join,
+    /// Tells foca of these members, so that a scenario need not wait for its slow start. quorate ignores it.
+    Introduce(Range<u64>),
+    /// Leaves gracefully.
+    Leave,
+    /// Publishes a number under the member's only key. foca has no keys, and ignores it.
+    Publish(usize),
 }
 
 /// An event about another node.
@@ -48,6 +84,8 @@ pub enum Change {
     Up(u64),
     /// The node with this id is down.
     Down(u64),
+    /// A node has published this number.
+    Published(usize),
 }
 
 /// Lifeguard's experiment: most of the time, the messages of some nodes are held back while their timers run.

@@ -2,7 +2,7 @@
 
 use std::hash::Hasher;
 
-use quorate_bench::gossip::{Change, Group, Member, foca, kinship, quorate};
+use quorate_bench::gossip::{Change, Command, Group, Member, foca, kinship, quorate};
 use quorate_machine::{Effect, InputOf, Machine, OutboxOf, Time};
 
 fn crash<M: Member>() -> u64 {
@@ -83,7 +83,7 @@ impl Member for Reviving {
 
 impl Machine for Reviving {
     type Message = Vec<u8>;
-    type Command = ();
+    type Command = Command;
     type Record = ();
     type Event = Change;
 

@@ -91,7 +91,7 @@ impl<M: Member> Around<Counted<M>> for Traffic {
                 self.downs.insert((process, other));
             }
             Change::Up(other) if self.downs.contains(&(process, other)) => self.revivals += 1,
-            Change::Up(_) => {}
+            Change::Up(_) | Change::Published(_) => {}
         }
     }
 }

@@ -49,9 +49,9 @@ impl Node {
     /// in its lowest 16 bits, and that node's own index for the connection above them.
     fn transmit(&mut self, transmit: Transmit, out: &mut OutboxOf<Self>) {
         match transmit {
-            Transmit::Datagram { to, payload } => out.send(NodeId(id_at(to.port())), (None, payload)),
+            Transmit::Datagram { to, payload } => out.send(NodeId(id_at(to)), (None, payload)),
             Transmit::Connect { conn, to } => {
-                self.peers.insert(conn, NodeId(id_at(to.port())));
+                self.peers.insert(conn, NodeId(id_at(to)));
             }
             Transmit::Stream { conn, frame } if conn.is_inbound() => {
                 let peer = NodeId(conn.index() & 0xffff);
@@ -59,7 +59,7 @@ impl Node {
                 out.send(peer, (Some(stream_at_peer), frame));
             }
             Transmit::Stream { conn, frame } => {
-                let own = id_at(self.node.identity().addr().port());
+                let own = id_at(self.node.identity().addr());
                 let stream_at_peer = StreamId::inbound(conn.index() << 16 | own);
                 out.send(self.peers[&conn], (Some(stream_at_peer), frame));
             }
@@ -100,9 +100,9 @@ impl Machine for Node {
         }
         while let Some(event) = self.node.poll_event() {
             if let Event::MemberDead(member) = event {
-                out.emit(Change::Down(id_at(member.addr.port())));
+                out.emit(Change::Down(id_at(member.addr)));
             } else if let Event::MemberJoined(member) = event {
-                out.emit(Change::Up(id_at(member.addr.port())));
+                out.emit(Change::Up(id_at(member.addr)));
             }
         }
     }

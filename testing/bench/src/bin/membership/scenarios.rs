@@ -2,7 +2,9 @@
 
 use std::time::Duration;
 
-use crate::network::{Counts, Host, Member, Network, SEEDS, Settings};
+use quorate_bench::gossip::{Command, Member, SEEDS};
+
+use crate::network::{Counts, Host, Network};
 
 pub(crate) const SECOND: Duration = Duration::from_secs(1);
 /// The duration of loss, of slowness and of an idle run.
@@ -10,7 +12,7 @@ const DISTURBANCE: Duration = Duration::from_secs(120);
 /// How long links stay broken.
 const LINK_OUTAGE: Duration = Duration::from_secs(180);
 /// How long the views may take to become right.
-pub(crate) const LIMIT: Duration = Duration::from_secs(900);
+const LIMIT: Duration = Duration::from_secs(900);
 
 /// The result of one run.
 pub(crate) struct Outcome {
@@ -20,56 +22,60 @@ pub(crate) struct Outcome {
 }
 
 /// Runs a scenario, or returns `None` if there is none with this name.
-pub(crate) fn run<M: Member>(name: &str, number: u32, settings: Settings) -> Option<Outcome> {
-    let mut network: Network<M> =
-        if name == "start" { Network::new(settings) } else { quiet_group(settings) };
+pub(crate) fn run<M: Member<Command = Command>>(
+    network: &mut Network<M>,
+    name: &str,
+    number: u32,
+) -> Option<Outcome> {
+    if name != "start" {
+        form_quiet_group(network);
+    }
+
     // The number as a percentage of the members; 0 stands for one member.
-    let share = (settings.members * number as usize / 100).max(1);
+    let share = (network.settings.members * number as usize / 100).max(1);
 
     match name {
-        "start" => start_all(&mut network),
+        "start" => start_all(network),
         "idle" => network.run(DISTURBANCE),
         "join" => network.start(network.unused_host()),
-        "crash" => crash(&mut network, share),
-        "leave" => leave(&mut network, share, SECOND),
-        "leave-together" => leave(&mut network, share, Duration::ZERO),
-        "loss" => lose(&mut network, number),
+        "crash" => crash(network, share),
+        "leave" => leave(network, share, SECOND),
+        "leave-together" => leave(network, share, Duration::ZERO),
+        "loss" => lose(network, number),
         "lossy-crash" => {
             network.loss_per_mille = 10 * u64::from(number);
-            crash(&mut network, 1);
+            crash(network, 1);
         }
-        "slow" => stutter(&mut network, number * SECOND, Stutter::HeldMessages),
-        "freeze" => stutter(&mut network, number * SECOND, Stutter::Frozen),
-        "cut" => partition(&mut network, number * SECOND),
-        "bridge" => separate_zones(&mut network, Direction::Both),
-        "bridge-one-way" => separate_zones(&mut network, Direction::One),
-        "links" => break_random_links(&mut network, number),
-        "deploy" => deploy(&mut network, Hosts::New),
-        "deploy-in-place" => deploy(&mut network, Hosts::Same),
-        "absence" => absence(&mut network),
+        "slow" => stutter(network, number * SECOND, Stutter::HeldMessages),
+        "freeze" => stutter(network, number * SECOND, Stutter::Frozen),
+        "cut" => partition(network, number * SECOND),
+        "bridge" => separate_zones(network, Direction::Both),
+        "bridge-one-way" => separate_zones(network, Direction::One),
+        "links" => break_random_links(network, number),
+        "deploy" => deploy(network, Hosts::New),
+        "deploy-in-place" => deploy(network, Hosts::Same),
+        "absence" => absence(network),
         _ => return None,
     }
-    Some(recover(&mut network))
+    Some(recover(network))
 }
 
-/// A group in which all views are right, and nothing is being gossiped.
-pub(crate) fn quiet_group<M: Member>(settings: Settings) -> Network<M> {
-    let mut network = Network::new(settings);
-    let hosts: Vec<Host> = (0..settings.members).collect();
-    for &host in &hosts {
+/// Starts all members, and runs until all views are right and nothing is being gossiped.
+pub(crate) fn form_quiet_group<M: Member<Command = Command>>(network: &mut Network<M>) {
+    let members = network.settings.members;
+    for host in 0..members {
         network.start(host);
-        network.call(host, |member: &mut M, now, out| member.introduce(now, &hosts, out));
-        network.run(divide(SECOND, hosts.len()));
+        network.submit(host, Command::Introduce(0..members as u64));
+        network.run(divide(SECOND, members));
     }
 
     network.settle(LIMIT).expect("the group forms");
-    network.run(SECOND * if settings.is_wan { 90 } else { 30 });
+    network.run(SECOND * if network.settings.is_wan { 90 } else { 30 });
     network.counts = Counts::default();
-    network
 }
 
 /// Measures the time until all views are right and stay so. Bytes are counted until then.
-fn recover<M: Member>(network: &mut Network<M>) -> Outcome {
+fn recover<M: Member<Command = Command>>(network: &mut Network<M>) -> Outcome {
     let began = network.now;
     loop {
         if network.settle(LIMIT.saturating_sub(network.now - began)).is_none() {
@@ -95,7 +101,7 @@ pub(crate) fn divide(duration: Duration, parts: usize) -> Duration {
 }
 
 /// All members start within two seconds, the seeds first.
-fn start_all<M: Member>(network: &mut Network<M>) {
+fn start_all<M: Member<Command = Command>>(network: &mut Network<M>) {
     let members = network.settings.members;
     for host in 0..members {
         network.start(host);
@@ -103,20 +109,20 @@ fn start_all<M: Member>(network: &mut Network<M>) {
     }
 }
 
-pub(crate) fn crash<M: Member>(network: &mut Network<M>, count: usize) {
+fn crash<M: Member<Command = Command>>(network: &mut Network<M>, count: usize) {
     for host in network.pick(count) {
         network.crash(host);
     }
 }
 
-fn leave<M: Member>(network: &mut Network<M>, count: usize, within: Duration) {
+fn leave<M: Member<Command = Command>>(network: &mut Network<M>, count: usize, within: Duration) {
     for host in network.pick(count) {
         network.leave(host);
         network.run(divide(within, count));
     }
 }
 
-fn lose<M: Member>(network: &mut Network<M>, percent: u32) {
+fn lose<M: Member<Command = Command>>(network: &mut Network<M>, percent: u32) {
     let usual = network.loss_per_mille;
     network.loss_per_mille = 10 * u64::from(percent);
     network.run(DISTURBANCE);
@@ -131,7 +137,7 @@ enum Stutter {
 }
 
 /// A tenth of the members are out of action for `length` at a time, with half a second in between.
-fn stutter<M: Member>(network: &mut Network<M>, length: Duration, kind: Stutter) {
+fn stutter<M: Member<Command = Command>>(network: &mut Network<M>, length: Duration, kind: Stutter) {
     let sick = network.pick(network.settings.members / 10);
     let end = network.now + DISTURBANCE;
     while network.now < end {
@@ -149,7 +155,7 @@ fn stutter<M: Member>(network: &mut Network<M>, length: Duration, kind: Stutter)
 }
 
 /// A third of the members are cut off from the others. The time counts from a second after the partition.
-fn partition<M: Member>(network: &mut Network<M>, length: Duration) {
+fn partition<M: Member<Command = Command>>(network: &mut Network<M>, length: Duration) {
     for host in network.pick(network.settings.members / 3) {
         network.process(host).side = 1;
     }
@@ -168,7 +174,7 @@ enum Direction {
 }
 
 /// Two zones of equal size cannot reach each other, but one member reaches both.
-fn separate_zones<M: Member>(network: &mut Network<M>, direction: Direction) {
+fn separate_zones<M: Member<Command = Command>>(network: &mut Network<M>, direction: Direction) {
     let bridge = network.pick(1)[0];
     let hosts: Vec<Host> = network.live.iter().copied().filter(|host| *host != bridge).collect();
     let (first_zone, second_zone) = hosts.split_at(hosts.len() / 2);
@@ -186,7 +192,7 @@ fn separate_zones<M: Member>(network: &mut Network<M>, direction: Direction) {
 }
 
 /// Each direction of each link is broken with a chance of `percent`.
-fn break_random_links<M: Member>(network: &mut Network<M>, percent: u32) {
+fn break_random_links<M: Member<Command = Command>>(network: &mut Network<M>, percent: u32) {
     for &from in &network.live {
         for &to in &network.live {
             if network.rng.below(100) < u64::from(percent) {
@@ -207,7 +213,7 @@ enum Hosts {
 }
 
 /// Every five seconds, a twentieth of the members leave. Their replacements start two seconds later.
-fn deploy<M: Member>(network: &mut Network<M>, hosts: Hosts) {
+fn deploy<M: Member<Command = Command>>(network: &mut Network<M>, hosts: Hosts) {
     let old = network.pick(network.live.len() - SEEDS);
     for wave in old.chunks(network.settings.members.div_ceil(20)) {
         network.run(3 * SECOND);
@@ -223,7 +229,7 @@ fn deploy<M: Member>(network: &mut Network<M>, hosts: Hosts) {
 }
 
 /// One member is cut off during a deployment, and for another minute.
-fn absence<M: Member>(network: &mut Network<M>) {
+fn absence<M: Member<Command = Command>>(network: &mut Network<M>) {
     let absent = network.pick(1)[0];
     network.process(absent).side = 1;
     network.is_partitioned = true;

@@ -7,7 +7,7 @@ use crate::{network::Counts, scenarios::Outcome};
 
 pub(crate) const HEADER: &str = "\
 | members | scenario | library | seconds | false deaths | deaths of sick members | revivals \
-| failed broadcasts | kB per member | of which |\n|---:|---|---|---:|---:|---:|---:|---:|---:|---|";
+| kB per member | of which |\n|---:|---|---|---:|---:|---:|---:|---:|---|";
 
 pub(crate) fn cells(outcomes: &[Outcome], members: usize) -> String {
     let seconds =
@@ -28,7 +28,6 @@ pub(crate) fn cells(outcomes: &[Outcome], members: usize) -> String {
         format!("{} (up to {most_false_deaths})", mean(|counts| counts.false_deaths)),
         mean(|counts| counts.sick_deaths),
         mean(|counts| counts.revivals),
-        mean(|counts| counts.failed_broadcasts),
         spread(kilobytes.collect(), 1),
         shares(outcomes),
     ];

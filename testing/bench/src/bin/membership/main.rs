@@ -5,22 +5,19 @@
 #![expect(clippy::print_stdout, clippy::print_stderr, reason = "it prints figures")]
 #![expect(clippy::unchecked_time_subtraction, reason = "simulated time never goes back")]
 
-mod addresses;
-mod foca_member;
+mod keys;
 mod network;
-mod quorate_member;
 mod report;
 mod scenarios;
-mod workloads;
 
 use std::{error::Error, process::ExitCode};
 
-use crate::{
-    addresses::Addresses, foca_member::Foca, network::Settings, quorate_member::Quorate, scenarios::Outcome,
-};
+use quorate_bench::gossip::{Addresses, Settings, foca, quorate};
+
+use crate::{network::Network, scenarios::Outcome};
 
 const USAGE: &str =
-    "usage: scoreboard quorate|quorate-binary|foca|foca-preset|all lan|wan MEMBERS RUNS SCENARIO[:NUMBER]...";
+    "usage: membership quorate|quorate-binary|foca|foca-preset|all lan|wan MEMBERS RUNS SCENARIO[:NUMBER]...";
 
 fn main() -> ExitCode {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
@@ -60,10 +57,11 @@ fn print_table(arguments: &[String]) -> Result<(), Box<dyn Error>> {
         for library in libraries {
             let addresses = if *library == "quorate-binary" { Addresses::Binary } else { Addresses::Text };
             let retunes_foca = *library == "foca";
+            let settings = Settings { members, is_wan: preset == "wan", addresses, retunes_foca };
+
             let mut outcomes = Vec::new();
             for seed in 1..=runs {
-                let settings = Settings { members, is_wan: preset == "wan", addresses, retunes_foca, seed };
-                let outcome = run(library, name, number, settings);
+                let outcome = run(library, name, number, settings, seed);
                 outcomes.push(outcome.ok_or_else(|| format!("{library} has no scenario `{name}`"))?);
             }
             println!("| {members} | {scenario} | {library} | {} |", report::cells(&outcomes, members));
@@ -72,9 +70,14 @@ fn print_table(arguments: &[String]) -> Result<(), Box<dyn Error>> {
     Ok(())
 }
 
-fn run(library: &str, name: &str, number: u32, settings: Settings) -> Option<Outcome> {
+fn run(library: &str, name: &str, number: u32, settings: Settings, seed: u64) -> Option<Outcome> {
     if library.starts_with("foca") {
-        return scenarios::run::<Foca>(name, number, settings);
+        return scenarios::run(&mut Network::new(foca::Node::start, settings, seed), name, number);
     }
-    workloads::run(name, number, settings).or_else(|| scenarios::run::<Quorate>(name, number, settings))
+
+    let mut network = Network::new(quorate::Node::start, settings, seed);
+    if name == "keys" {
+        return Some(keys::run(&mut network, number));
+    }
+    scenarios::run(&mut network, name, number)
 }

@@ -2,62 +2,25 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    net::{Ipv4Addr, SocketAddrV4},
     time::Duration,
 };
 
-use quorate_machine::Rng;
+use quorate_bench::gossip::{Change, Command, Member, SEEDS, Settings};
+use quorate_machine::{Effect, Input, InputOf, NodeId, Outbox, OutboxOf, Rng, Tag, Time};
 
-use crate::addresses::Addresses;
-
-/// A place in the network, with one address. Successive processes may run on it.
+/// A place in the network, with one address. Successive processes may run on it, and have its number as their id.
 pub(crate) type Host = usize;
 
-/// The first hosts are the seeds, through which every process joins.
-pub(crate) const SEEDS: usize = 3;
+/// Starts a process, given its id, the settings, a random seed and the time.
+pub(crate) type Start<M> = fn(u64, Settings, u64, Time) -> M;
+
 /// The number of datagrams that a socket buffers for a process that does not read.
 const BACKLOG_MAX: usize = 256;
 /// The headers of IPv4 and UDP.
 const HEADER_BYTES: u64 = 28;
-const FIRST_ADDRESS: u32 = Ipv4Addr::new(10, 100, 100, 0).to_bits();
 
-pub(crate) fn address(host: Host) -> SocketAddrV4 {
-    SocketAddrV4::new(Ipv4Addr::from_bits(FIRST_ADDRESS + u32::try_from(host).expect("a small number")), 7946)
-}
-
-pub(crate) fn host_at(address: SocketAddrV4) -> Host {
-    (address.ip().to_bits() - FIRST_ADDRESS) as Host
-}
-
-#[derive(Clone, Copy)]
-pub(crate) struct Settings {
-    /// The expected number of members. foca derives its timeouts from it.
-    pub(crate) members: usize,
-    /// Three regions, 40 to 120 ms apart, and the presets for a WAN.
-    pub(crate) is_wan: bool,
-    /// The addresses of quorate. Those of foca are always binary.
-    pub(crate) addresses: Addresses,
-    /// Whether foca announces itself as often as we heal partitions, instead of at the intervals of its preset.
-    pub(crate) retunes_foca: bool,
-    pub(crate) seed: u64,
-}
-
-pub(crate) enum Output {
-    Send { to: Host, datagram: Vec<u8>, kind: &'static str },
-    Up(Host),
-    Down(Host),
-}
-
-/// One process of the library under test.
-pub(crate) trait Member {
-    /// Starts a process that joins through the seeds.
-    fn start(host: Host, settings: Settings, seed: u64, now: Duration, out: &mut Vec<Output>) -> Self;
-    fn receive(&mut self, now: Duration, datagram: &[u8], out: &mut Vec<Output>);
-    fn wake(&mut self, now: Duration, out: &mut Vec<Output>);
-    fn deadline(&self) -> Option<Duration>;
-    fn leave(&mut self, now: Duration, out: &mut Vec<Output>);
-    /// Tells the process of all members, so that a scenario need not wait for a slow start.
-    fn introduce(&mut self, _now: Duration, _hosts: &[Host], _out: &mut Vec<Output>) {}
+fn host_of(id: u64) -> Host {
+    Host::try_from(id).expect("the id of a member")
 }
 
 pub(crate) struct Process<M> {
@@ -65,6 +28,8 @@ pub(crate) struct Process<M> {
     pub(crate) member: Option<M>,
     /// The hosts that it considers up, including itself.
     pub(crate) view: BTreeSet<Host>,
+    /// The numbers that others have published, each with the time when it learned of it.
+    pub(crate) published: Vec<(Duration, usize)>,
     /// During a partition, datagrams stay on their side.
     pub(crate) side: u8,
     /// Whether the scenario harms it, so that it may rightly be declared dead.
@@ -87,20 +52,19 @@ pub(crate) struct Counts {
     pub(crate) sick_deaths: u64,
     /// How often a member reported a host as up whose process had ended at least a minute before.
     pub(crate) revivals: u64,
-    /// How many broadcasts were rejected, plus how often a healthy member missed one that was confirmed.
-    pub(crate) failed_broadcasts: u64,
 }
 
-enum Action {
-    Arrive(Host, Vec<u8>),
+enum Action<M: Member> {
+    Arrive(Host, InputOf<M>),
     /// A datagram is read from the backlog of a socket.
-    Read(Host, Vec<u8>),
+    Read(Host, InputOf<M>),
     Wake(Host),
     Exit(Host),
 }
 
-pub(crate) struct Network<M> {
+pub(crate) struct Network<M: Member> {
     pub(crate) now: Duration,
+    /// A WAN has three regions, 40 to 120 ms apart.
     pub(crate) settings: Settings,
     pub(crate) rng: Rng,
     pub(crate) processes: BTreeMap<Host, Process<M>>,
@@ -111,37 +75,40 @@ pub(crate) struct Network<M> {
     /// The sender and the receiver of each link that loses all datagrams.
     pub(crate) broken_links: BTreeSet<(Host, Host)>,
     pub(crate) counts: Counts,
+    start: Start<M>,
     ended_at: BTreeMap<Host, Duration>,
     /// By time, and then in the order of scheduling.
-    agenda: BTreeMap<(Duration, u64), Action>,
+    agenda: BTreeMap<(Duration, u64), Action<M>>,
     scheduled: u64,
 }
 
-impl<M: Member> Network<M> {
-    pub(crate) fn new(settings: Settings) -> Self {
+impl<M: Member<Command = Command>> Network<M> {
+    pub(crate) fn new(start: Start<M>, settings: Settings, seed: u64) -> Self {
         Self {
             now: Duration::ZERO,
             settings,
-            rng: Rng::new(settings.seed),
+            rng: Rng::new(seed),
             processes: BTreeMap::new(),
             live: BTreeSet::new(),
             loss_per_mille: 1,
             is_partitioned: false,
             broken_links: BTreeSet::new(),
             counts: Counts::default(),
+            start,
             ended_at: BTreeMap::new(),
             agenda: BTreeMap::new(),
             scheduled: 0,
         }
     }
 
-    /// Starts a process on a new host, or restarts one.
+    /// Starts a process on a new host, or restarts one. It joins through the seeds.
     pub(crate) fn start(&mut self, host: Host) {
-        let mut out = Vec::new();
-        let member = M::start(host, self.settings, self.rng.below(u64::MAX), self.now, &mut out);
+        let member =
+            (self.start)(host as u64, self.settings, self.rng.below(u64::MAX), Time::ZERO + self.now);
         let process = Process {
             member: Some(member),
             view: BTreeSet::from([host]),
+            published: Vec::new(),
             side: 0,
             is_sick: self.processes.contains_key(&host), // its predecessor may still be reported
             held_until: Duration::ZERO,
@@ -152,7 +119,7 @@ impl<M: Member> Network<M> {
         self.processes.insert(host, process);
         self.live.insert(host);
         self.ended_at.remove(&host);
-        self.perform(host, out);
+        self.submit(host, Command::Join);
     }
 
     pub(crate) fn unused_host(&self) -> Host {
@@ -173,7 +140,7 @@ impl<M: Member> Network<M> {
     /// The process leaves gracefully, and exits a second later.
     pub(crate) fn leave(&mut self, host: Host) {
         self.live.remove(&host);
-        self.call(host, M::leave);
+        self.submit(host, Command::Leave);
         self.schedule(self.now + Duration::from_secs(1), Action::Exit(host));
     }
 
@@ -188,15 +155,8 @@ impl<M: Member> Network<M> {
         picked
     }
 
-    /// Calls into a process, if it runs, and performs its outputs.
-    pub(crate) fn call(&mut self, host: Host, call: impl FnOnce(&mut M, Duration, &mut Vec<Output>)) {
-        let now = self.now;
-        let Some(member) = self.processes.get_mut(&host).and_then(|process| process.member.as_mut()) else {
-            return;
-        };
-        let mut out = Vec::new();
-        call(member, now, &mut out);
-        self.perform(host, out);
+    pub(crate) fn submit(&mut self, host: Host, command: Command) {
+        self.step(host, Input::Submit { tag: Tag(0), command });
     }
 
     pub(crate) fn run(&mut self, duration: Duration) {
@@ -227,19 +187,19 @@ impl<M: Member> Network<M> {
         Some(self.now - began)
     }
 
-    fn schedule(&mut self, at: Duration, action: Action) {
+    fn schedule(&mut self, at: Duration, action: Action<M>) {
         self.scheduled += 1;
         self.agenda.insert((at, self.scheduled), action);
     }
 
-    fn handle(&mut self, action: Action) {
+    fn handle(&mut self, action: Action<M>) {
         let now = self.now;
         match action {
             Action::Arrive(host, datagram) => {
                 let Some(process) = self.processes.get_mut(&host) else { return };
                 let readable_at = process.held_until.max(process.frozen_until);
                 if readable_at <= now {
-                    self.call(host, |member, now, out| member.receive(now, &datagram, out));
+                    self.step(host, datagram);
                 } else if process.backlog < BACKLOG_MAX {
                     process.backlog += 1;
                     self.schedule(readable_at, Action::Read(host, datagram));
@@ -247,7 +207,7 @@ impl<M: Member> Network<M> {
             }
             Action::Read(host, datagram) => {
                 self.process(host).backlog = 0;
-                self.call(host, |member, now, out| member.receive(now, &datagram, out));
+                self.step(host, datagram);
             }
             Action::Wake(host) => {
                 let process = self.process(host);
@@ -260,7 +220,7 @@ impl<M: Member> Network<M> {
                     self.schedule(at, Action::Wake(host));
                 } else {
                     process.wake_at = Duration::MAX;
-                    self.call(host, M::wake);
+                    self.step(host, Input::Wake);
                 }
             }
             Action::Exit(host) if !self.live.contains(&host) => self.crash(host),
@@ -268,28 +228,45 @@ impl<M: Member> Network<M> {
         }
     }
 
-    fn perform(&mut self, host: Host, outputs: Vec<Output>) {
-        for output in outputs {
-            match output {
-                Output::Send { to, datagram, kind } => {
-                    *self.counts.bytes.entry(kind).or_default() += HEADER_BYTES + datagram.len() as u64;
-                    self.send(host, to, datagram);
-                }
-                Output::Up(other) => self.note_up(host, other),
-                Output::Down(other) => self.note_down(host, other),
+    /// Gives an input to a process, if it runs.
+    fn step(&mut self, host: Host, input: InputOf<M>) {
+        let Some(member) = self.processes.get_mut(&host).and_then(|process| process.member.as_mut()) else {
+            return;
+        };
+        let mut out = Outbox::new();
+        member.step(Time::ZERO + self.now, input, &mut out);
+
+        self.perform(host, &mut out);
+        self.schedule_wake(host);
+    }
+
+    fn perform(&mut self, host: Host, out: &mut OutboxOf<M>) {
+        let now = self.now;
+        for effect in out.drain() {
+            match effect {
+                Effect::Send { to, message } => self.send(host, host_of(to.0), message),
+                Effect::Emit(Change::Up(other)) => self.note_up(host, host_of(other)),
+                Effect::Emit(Change::Down(other)) => self.note_down(host, host_of(other)),
+                Effect::Emit(Change::Published(number)) => self.process(host).published.push((now, number)),
+                Effect::Persist { .. } => {}
             }
         }
+    }
 
+    fn schedule_wake(&mut self, host: Host) {
         let now = self.now;
         let process = self.process(host);
-        let deadline = process.member.as_ref().and_then(M::deadline).map(|at| at.max(now));
+        let deadline = process.member.as_ref().and_then(M::deadline).map(|at| at.since(Time::ZERO).max(now));
         if let Some(at) = deadline.filter(|at| *at < process.wake_at) {
             process.wake_at = at;
             self.schedule(at, Action::Wake(host));
         }
     }
 
-    fn send(&mut self, from: Host, to: Host, datagram: Vec<u8>) {
+    fn send(&mut self, from: Host, to: Host, message: M::Message) {
+        *self.counts.bytes.entry(M::kind(&message)).or_default() +=
+            HEADER_BYTES + M::bytes(&message).len() as u64;
+
         let sender = &self.processes[&from];
         let is_cut = self.is_partitioned && self.processes.get(&to).is_some_and(|to| to.side != sender.side);
         if is_cut || self.broken_links.contains(&(from, to)) || self.rng.below(1_000) < self.loss_per_mille {
@@ -299,6 +276,7 @@ impl<M: Member> Network<M> {
         let is_far = self.settings.is_wan && from % 3 != to % 3;
         let base_micros = if is_far { 40_000 * (from % 3 + to % 3) as u64 } else { 250 };
         let delay = Duration::from_micros(base_micros + self.rng.below(250));
+        let datagram = Input::Receive { from: NodeId(from as u64), message };
         self.schedule(sender.held_until.max(self.now) + delay, Action::Arrive(to, datagram));
     }
 
