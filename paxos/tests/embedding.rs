@@ -187,6 +187,7 @@ fn joint_voters_with_the_largest_ids_fit_the_size_bound_of_their_entry() {
 
         let encoded = postcard::to_allocvec(&entry).unwrap().len();
         assert!(encoded <= entry.bytes_bound(), "{count} voters take {encoded} bytes");
+        assert!(postcard::to_allocvec(&entry.payload).unwrap().len() <= entry.payload.len());
     }
 }
 

@@ -2,8 +2,8 @@
 #![allow(clippy::panic, reason = "the message says why the test failed")]
 #![allow(clippy::wildcard_enum_match_arm, reason = "tests ignore what they are not about")]
 
-use core::time::Duration;
-use std::collections::BTreeMap;
+use core::{hash::Hasher, time::Duration};
+use std::{collections::BTreeMap, hash::DefaultHasher};
 
 use bytes::Bytes;
 use quorate_machine::{Durable, Machine, NodeId, Tag, Time};
@@ -839,4 +839,47 @@ pub(crate) fn a_node_promises_for_at_most_twice_as_many_registers_as_its_limit()
         lab.receive(2, 1, Message { voters: lab.status(1).voters, key, body });
     }
     assert_eq!((lab.status(1).registers, lab.status(1).counters.full), (2, 1));
+}
+
+#[test]
+pub(crate) fn a_checkpoint_has_no_promise_that_a_vote_implies() {
+    let mut lab = Lab::new(3);
+    lab.run(1, swap(0, "x"), &[1, 2, 3]);
+
+    let mut records = Vec::new();
+    lab.net.node(NodeId(1)).expect("a running node").checkpoint(&mut |record| records.push(record));
+    assert!(matches!(records[..], [Record::Incarnation { .. }, Record::Vote { .. }]), "{records:?}");
+}
+
+/// The swap is defeated by a ballot beyond the rounds that its node has reserved.
+#[test]
+pub(crate) fn new_rounds_wake_only_the_commands_that_wait_for_them() {
+    let mut lab = Lab::new(3);
+    lab.submit(1, Command::Read { key: text("other") });
+    lab.submit(1, swap(0, "x"));
+    let promised = ballot(lab.image(1).rounds + 1, 2);
+    lab.send(2, 1, Body::Answer(Answer::Outdated { ballot: prepared(&lab)[0], promised }));
+
+    lab.in_flight.clear();
+    lab.pass();
+    assert_eq!(prepared(&lab), [ballot(promised.round + 1, 1); 2]);
+    assert_eq!(lab.status(1).counters.repeats, 0);
+}
+
+/// The exhaustive search skips a state whose digest it has seen.
+#[test]
+pub(crate) fn the_digest_covers_running_commands_and_owed_responses() {
+    let digest = |value, asker| {
+        let mut lab = Lab::new(3);
+        lab.stop_disk(1);
+        lab.submit(1, swap(0, value));
+        lab.send(2, 1, Body::Request(Request::Prepare { ballot: ballot(5, 2) }));
+        lab.send(asker, 1, Body::Request(Request::Read { incarnation: 1, sequence: 1 }));
+
+        let mut hasher = DefaultHasher::new();
+        lab.net.node(NodeId(1)).expect("a running node").digest(&mut hasher);
+        hasher.finish()
+    };
+    assert_ne!(digest("x", 2), digest("y", 2));
+    assert_ne!(digest("x", 2), digest("x", 3));
 }

@@ -251,7 +251,7 @@ pub fn the_duplicate_of_a_response_to_a_forwarded_batch_changes_nothing() {
     }
 }
 
-fn digest(log: &Log) -> u64 {
+pub(super) fn digest(log: &Log) -> u64 {
     let mut hasher = DefaultHasher::new();
     log.digest(&mut hasher);
     hasher.finish()

@@ -2,16 +2,19 @@
 //! others.
 
 use core::time::Duration;
+use std::sync::Arc;
 
+use quorate_machine::{Durable, Machine, Outbox, Time};
 use quorate_paxos::{
     log::{
-        Body, Command, Counters, Entries, Entry, Epoch, Event, Index, LogId, Message, Payload, Role, Status,
-        Vote,
+        Body, Command, Config, Counters, Entries, Entry, Epoch, Event, Index, Log, LogId, Message, Payload,
+        Role, Status, Vote,
     },
     synod::Ballot,
 };
 
 use super::{
+    failover::digest,
     lab::{ELECTION, Lab, id, others, voters},
     outcome,
 };
@@ -422,6 +425,7 @@ pub fn an_ignored_message_changes_only_its_counter() {
         (3, message(leader, 1, Body::Fetched { prev: LogId::ZERO, entries: large })),
         (3, message(leader, 5, chunk(5, 0, 1, 2 << 20))),
         (3, message(leader, 5, chunk(5, 1, 1, 1))),
+        (3, message(leader, 3 << 62, chunk(3 << 62, 0, 1, 1))),
     ];
     let stale = vec![
         (3, message(ballot(4, 3), 1, Body::Prepare)),
@@ -689,4 +693,155 @@ pub fn only_a_request_of_an_earlier_epoch_gets_a_response() {
     let mut lab = in_the_second_epoch();
     assert_eq!(exchange(&mut lab, 3, message(ballot(5, 2), 0, Body::Ask)), [Body::Nudge]);
     assert_eq!(exchange(&mut lab, 3, message(ballot(5, 2), 0, Body::Nudge)), []);
+}
+
+/// Otherwise it would never reject an entry, and so never ask for a snapshot.
+#[test]
+pub fn a_full_log_reports_a_gap_until_it_has_rejected_entries() {
+    let mut lab = Lab::with(&[1], &[1, 2, 3], |config| config.log_bytes_max = 1_000);
+    let leader = ballot(5, 2);
+    let entries =
+        Entries::from(vec![Entry { ballot: leader, payload: Payload::Data(vec![7; 900].into()) }; 3]);
+    receive(&mut lab, 2, leader, 0, Body::Accept { prev: LogId::ZERO, entries, found: Index::ZERO });
+
+    lab.allow(|_, _, _| false);
+    receive(&mut lab, 2, leader, 3, accept_after(LogId { ballot: leader, index: Index(4) }, leader));
+    let report = lab.intercept(1, 2, |body| matches!(body, Body::AnsweredRead { .. }));
+    assert_eq!(report.body, Body::AnsweredRead { incarnation: 3, sequence: u64::MAX - 1, upto: Index(4) });
+}
+
+#[test]
+pub fn an_accept_that_overlaps_with_the_snapshot_extends_the_log() {
+    let mut lab = started();
+    let leader = ballot(5, 2);
+    receive(&mut lab, 3, leader, 2, chunk(2, 0, 1, 1));
+    let accept = Body::Accept { prev: LogId::ZERO, entries: entries(&[leader; 3]), found: Index(1) };
+    receive(&mut lab, 2, leader, 2, accept);
+    assert_eq!(lab.status(id(1)).last.index, Index(3));
+}
+
+#[test]
+pub fn a_restarted_node_delivers_nothing_before_its_first_wake() {
+    let mut lab = started();
+    follow(&mut lab);
+    let image = lab.net.disk(id(1)).expect("its own records").clone();
+    let mut log = Log::recover(Config::new(id(1), voters(&[1, 2, 3])), image, 0, Time::ZERO).expect("valid");
+
+    let message = message(ballot(5, 2), 2, fetched(&[ballot(1, 3), ballot(5, 2)]));
+    log.receive(Time::ZERO, id(2), message, &mut Outbox::new());
+    assert_eq!((log.status().committed, log.status().delivered), (Index(2), Index::ZERO));
+}
+
+/// The receiver sends its next request after the same chunk in both cases.
+#[test]
+pub fn a_response_to_a_resumed_transfer_ends_where_the_first_one_would() {
+    let [first, resumed] = [0, 3].map(|chunks| {
+        let mut lab = Lab::with(&[1], &[1, 2, 3], |config| config.log_keep_entries = 0);
+        receive(&mut lab, 2, ballot(5, 2), 1, fetched(&[ballot(1, 3)]));
+        lab.compact(id(1), vec!["chunk".into(); 100]);
+        lab.pass(ELECTION / 100);
+
+        let held = Some((lab.status(id(1)).snapshot, chunks));
+        exchange(&mut lab, 3, message(ballot(5, 2), 0, Body::Fetch { after: Index::ZERO, held }))
+    });
+    assert_eq!(resumed, first[3..]);
+}
+
+#[test]
+pub fn a_compaction_frees_the_voters_of_earlier_epochs() {
+    let mut lab = Lab::with(&[1], &[1, 2, 3], |config| config.log_keep_entries = 0);
+    let earlier = Arc::new(voters(&[1, 2]));
+    let changes = [earlier.clone(), voters(&[1, 2, 4]).into()];
+    let entries =
+        changes.into_iter().map(|voters| Entry { ballot: ballot(5, 2), payload: Payload::Voters(voters) });
+    receive(&mut lab, 2, ballot(5, 2), 2, Body::Fetched { prev: LogId::ZERO, entries: entries.collect() });
+    lab.compact(id(1), vec!["state".into()]);
+    lab.pass(ELECTION / 100);
+
+    // The lab has other references, in its events and its disk.
+    let log = lab.log(id(1)).clone();
+    drop(lab);
+    assert_eq!(log.status().first, Index(3));
+    assert_eq!(Arc::strong_count(&earlier), 1);
+}
+
+#[test]
+pub fn a_waiting_change_does_not_affect_the_nudges_of_voters_and_strangers() {
+    let mut lab = started();
+    follow(&mut lab);
+    lab.change_when_ready(id(1), &[1, 2, 3, 4]);
+
+    for (from, strangers) in [(4, 0), (9, 1)] {
+        receive(&mut lab, from, ballot(5, 2), 0, Body::Nudge);
+        assert_eq!(lab.status(id(1)).counters.strangers, strangers);
+    }
+
+    let from_a_later_epoch = Message { epoch: Index(9), ..message(ballot(5, 2), 9, Body::Nudge) };
+    assert_eq!(exchange(&mut lab, 3, from_a_later_epoch), [fetch(0)]);
+}
+
+/// Node 1 leads five voters, and has one entry that no other node has acknowledged.
+fn leading() -> (Lab, Ballot) {
+    let mut lab = Lab::with(&[1, 2, 3], &[1, 2, 3, 4, 5], |_| {});
+    lab.allow(|from, _, body| from == 1 || *body != Body::Ask);
+    lab.elect();
+    lab.pass(ELECTION);
+
+    lab.allow(|_, _, _| false);
+    lab.propose(id(1), "a");
+    lab.pass(ELECTION / 100);
+    let own = lab.status(id(1)).ballot;
+    (lab, own)
+}
+
+#[test]
+pub fn a_leader_counts_the_copies_of_the_latest_and_of_earlier_forwarded_batches() {
+    let (mut lab, own) = leading();
+    for (sequence, repeated) in [(1, 0), (2, 0), (1, 1), (2, 2)] {
+        let forward = Body::Forward { incarnation: 1, sequence, entries: entries(&[Ballot::ZERO]) };
+        receive(&mut lab, 2, own, 0, forward);
+        assert_eq!(lab.status(id(1)).counters.repeated_forwards, repeated);
+    }
+}
+
+/// The exhaustive search skips a state whose digest it has seen.
+#[test]
+pub fn the_digest_covers_commands_acknowledgements_and_transfers() {
+    let cases: [fn(&mut Lab, Ballot, u64); 6] = [
+        |lab, own, node| receive(lab, node, own, 0, Body::Accepted { upto: lab.status(id(1)).last.index }),
+        |lab, _, node| _ = lab.change_when_ready(id(1), &[1, node]),
+        |lab, _, node| {
+            for _ in 1..node {
+                lab.net.submit(id(1), Command::Read);
+            }
+        },
+        |lab, _, node| {
+            receive(lab, 2, ballot(5, 2), 0, heartbeat().body);
+            lab.net.submit(id(1), Command::Propose(node.to_string().into()));
+        },
+        |lab, _, node| {
+            receive(lab, 2, ballot(5, 2), 0, heartbeat().body);
+            receive(lab, 2, ballot(5, 2), 9, chunk(9, 0, 1, 1));
+            receive(lab, node, ballot(5, 2), 0, fetch(0));
+        },
+        |lab, own, node| {
+            lab.net.submit(id(1), Command::ChangeVoters(voters(&[1, 2, 3, 4])));
+            lab.pass(ELECTION / 100);
+            let last = lab.status(id(1)).last;
+            receive(lab, 2, own, 0, Body::Accepted { upto: last.index });
+            receive(lab, 3, own, 0, Body::Accepted { upto: last.index });
+
+            let body = Body::Fetched { prev: last, entries: Entries::new() };
+            exchange(lab, node, Message { epoch: last.index, ..message(own, last.index.0, body) });
+        },
+    ];
+    for (nth, case) in cases.into_iter().enumerate() {
+        let digests = [2, 3].map(|node| {
+            let (mut lab, own) = leading();
+            case(&mut lab, own, node);
+            lab.pass(ELECTION / 100);
+            digest(lab.log(id(1)))
+        });
+        assert_ne!(digests[0], digests[1], "case {nth}");
+    }
 }
