@@ -608,3 +608,45 @@ fn a_member_sends_the_claim_of_the_publisher_in_a_page_only_with_a_watermark() {
         assert_eq!(sent[0].claims.len(), usize::from(has_watermark));
     }
 }
+
+#[test]
+fn two_changes_share_a_page_if_they_fill_it_exactly() {
+    let sizes = (500..700).map(|bytes| {
+        let [mut publisher, mut member, _] = Peer::group(2_600);
+        publisher.set(&["a", "b"], Some(bytes));
+        publisher.set(&["a"], Some(700));
+        member.receive(publisher.ping());
+        publisher.page_for(&member).expect("a page").bytes_bound()
+    });
+    assert_eq!(sizes.max(), Some(1_350), "the default of `message_bytes_max`");
+}
+
+#[test]
+fn the_values_of_a_departed_publisher_are_freed() {
+    let [mut publisher, mut member, mut third] = Peer::group(200);
+    publisher.set(&["a"], Some(10));
+    member.fetch_all(&mut publisher);
+    let (_, value) = member.gossip.published(PUBLISHER).next().expect("a value");
+    let value = value.clone();
+
+    member.lose(publisher.ping().sender, &mut third);
+    drop(publisher);
+    assert!(value.is_unique());
+}
+
+/// The publisher stays ahead, so the new version of `c` is always on a later page.
+#[test]
+fn a_member_that_has_all_expired_tombstones_deletes_no_value() {
+    let [mut publisher, mut member, _] = group_with_three_pages();
+    let key = publisher.fill();
+    member.fetch_all(&mut publisher);
+    publisher.now += TTL;
+    publisher.set(&[&key], Some(0));
+
+    member.receive(publisher.ping());
+    for _ in 0..4 {
+        member.fetch_page(&mut publisher);
+        publisher.set(&["a", "b", "c"], Some(700));
+    }
+    assert!(member.take_changes().iter().all(|change| change.starts_with('+')));
+}

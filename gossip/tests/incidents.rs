@@ -807,3 +807,28 @@ fn a_forgotten_node_leaves_nothing_behind() {
     });
     assert_eq!(one, other);
 }
+
+#[test]
+fn a_node_whose_join_was_retried_passes_on_its_first_members() {
+    let mut node = Stepper::new(lan().start(1, Time::ZERO).expect("valid settings"));
+    node.submit(at(0), Command::Join(vec!["address".into()]));
+    for now in (0..=3_000).step_by(100) {
+        sent_at(&mut node, now);
+    }
+
+    receive_at(&mut node, 3_000, Body::Compared { more: false }, vec![up(3)]);
+    assert_eq!(vouches_for(&mut node, 3_000), [1, 2, 3].into());
+}
+
+/// Only the list of recent members records whether a member was fetched. The node never broadcasts.
+#[test]
+fn a_node_forgets_how_it_has_learned_of_a_member() {
+    let [gossiped, fetched] = [vec![up(4)], vec![]].map(|claims| {
+        let mut node = Stepper::new(lan().start(1, Time::ZERO).expect("valid settings"));
+        receive_at(&mut node, 0, Body::News, claims);
+        receive_at(&mut node, 0, Body::Compared { more: false }, vec![up(4), up(5)]);
+        assert_eq!(first_departure(&mut node, 0..5_000), None);
+        digest(node.machine())
+    });
+    assert_eq!(gossiped, fetched);
+}

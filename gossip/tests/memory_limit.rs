@@ -2,7 +2,7 @@
 
 use core::time::Duration;
 
-use quorate_gossip::{Body, Builder, Command, Event, Gossip, Lab, Message, NodeId};
+use quorate_gossip::{Body, Builder, Command, Entry, Event, Gossip, Lab, Message, NodeId};
 
 use super::{
     embedding::{count_messages, lab, start},
@@ -218,4 +218,37 @@ fn a_member_holds_exactly_twice_its_own_limit_and_counts_the_pages_beyond_it() {
         assert_eq!(member.keys().len(), usize::from(fits));
         assert_eq!(member.gossip.summary().counters.nonsense == 0, fits);
     }
+}
+
+/// The first value takes 100 of 200 bytes. The next page has a watermark above it, and is not the last one.
+#[test]
+fn outdated_values_are_deleted_only_for_a_page_that_would_exceed_the_limit() {
+    for (bytes, keys) in [(95, vec!["a", "b"]), (96, vec!["b"]), (194, vec!["b"]), (195, vec![])] {
+        let mut publisher = Peer::new(1, 1_000);
+        let mut member = Peer::new(2, 100);
+        publisher.set(&["a"], Some(95));
+        member.fetch_all(&mut publisher);
+        publisher.set(&["b"; 9], Some(1));
+
+        let ping = publisher.ping();
+        let watermark = Entry { at: 5, key: "".into(), value: None };
+        let entries = vec![watermark, Entry { at: 6, key: "b".into(), value: Some(vec![0; bytes].into()) }];
+        let body = Body::Keys { node: PUBLISHER, life: ping.sender.version.life, after: 5, upto: 6, entries };
+        member.receive(Message { body, ..ping });
+        assert_eq!(member.keys(), keys, "{bytes} bytes");
+    }
+}
+
+/// The search frees enough for `b`, but leaves the member above its own `state_bytes_max`.
+#[test]
+fn a_search_ends_at_the_latest_change() {
+    let mut publisher = Peer::new(1, 1_000);
+    let mut member = Peer::new(2, 100);
+    publisher.set(&["a"], Some(150));
+    member.fetch_all(&mut publisher);
+
+    publisher.set(&["b"], Some(60));
+    publisher.set(&["a"], Some(110));
+    member.fetch_all(&mut publisher);
+    assert_eq!(member.keys(), ["a", "b"]);
 }
