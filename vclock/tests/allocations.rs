@@ -37,7 +37,9 @@ fn clocks_of_known_actors_reserve_nothing() {
     let left: VClock<u64> = (0..100).map(|actor| (actor, actor + 1)).collect();
     let right: VClock<u64> = (0..100).map(|actor| (actor, 101 - actor)).collect();
     let mut held = left.clone();
+    let mut empty = VClock::with_capacity(1);
     let reserved = reserved(|| {
+        empty.increment(7_u64)?;
         black_box(left.compare(&right));
         black_box(left.descends(&right));
         black_box(left.diff(&right).count());

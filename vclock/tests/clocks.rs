@@ -209,3 +209,10 @@ fn a_dense_clock_rejects_slots_out_of_range() {
     assert_eq!(clock.increment(2), Err(SlotError::NoSlot { slot: 2, slots: 2 }));
     assert_eq!((clock.increment(1), clock.get(1), clock.get(2)), (Ok(1), 1, 0));
 }
+
+#[test]
+fn an_intersection_has_the_entries_that_are_equal_in_both_clocks() {
+    let left = VClock::from([("a", 3), ("b", 2), ("c", 1)]);
+    let right = VClock::from([("a", 4), ("b", 2), ("d", 1)]);
+    assert_eq!(left.intersection(&right), VClock::from([("b", 2)]));
+}

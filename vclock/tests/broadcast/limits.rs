@@ -142,3 +142,13 @@ fn the_send_window_is_twice_a_repair_but_at_least_16_mib() {
         assert_eq!(batches(&rig).len(), window);
     }
 }
+
+#[test]
+fn a_full_store_drops_a_message_that_waits_for_another_origin() {
+    let mut rig = Rig::new(small);
+    rig.hear(Message::Data { entries: entries(1..=STORE_ENTRIES) });
+
+    let waiting = Entry { dot: dot(NodeId(3), 1), after: clock(1), payload: Content::Payload(zeros(8)) };
+    rig.hear(Message::Data { entries: vec![Arc::new(waiting)] });
+    assert_eq!((rig.node.counters().full, rig.node.waiting()), (1, 0));
+}

@@ -387,14 +387,22 @@ fn foreign_and_contradictory_journals_are_rejected() {
     assert_eq!(unborn.err(), Some(RecoverError::Config(ConfigError::Unborn)));
 }
 
+fn state(rig: &Rig) -> u64 {
+    let mut hasher = DefaultHasher::new();
+    rig.node.digest(&mut hasher);
+    hasher.finish()
+}
+
+#[test]
+fn a_new_message_changes_the_hash_of_the_state() {
+    let mut rig = Rig::new(|_| ());
+    let before = state(&rig);
+    rig.hear(heard(1, &[], "first"));
+    assert_ne!(state(&rig), before);
+}
+
 /// Receives the digest twice. The duplicate must not change the node's state.
 fn assert_duplicate_changes_nothing(rig: &mut Rig, delivered: &[(Origin, u64)]) {
-    let state = |rig: &Rig| {
-        let mut hasher = DefaultHasher::new();
-        rig.node.digest(&mut hasher);
-        hasher.finish()
-    };
-
     rig.receive_digest(delivered);
     let before = state(rig);
     assert_eq!(rig.receive_digest(delivered), []);

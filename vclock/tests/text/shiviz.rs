@@ -213,3 +213,10 @@ fn a_log_that_could_not_be_parsed_is_not_written() {
         assert_eq!(one(&log).events, [expected]);
     }
 }
+
+#[test]
+fn a_text_that_has_a_clock_but_no_host_is_written_unchanged() {
+    let mut log = String::new();
+    write_event(&mut log, &"n1", &VClock::from([("n1", 1)]), " {}").unwrap();
+    assert_eq!(one(&log).events[0].text, " {}");
+}

@@ -157,3 +157,10 @@ fn a_stamp_that_does_not_fit_is_not_packed() {
 fn a_stamp_is_sixteen_bytes() {
     assert_eq!(size_of::<HlcStamp>(), 16);
 }
+
+#[test]
+fn the_bytes_of_a_stamp_are_its_wall_time_and_its_counter_in_big_endian() {
+    let bytes = [0, 0, 0, 0, 0, 0, 1, 2, 0, 0, 3, 4];
+    assert_eq!(HlcStamp::new(0x102, 0x304).to_be_bytes(), bytes);
+    assert_eq!(HlcStamp::from_be_bytes(bytes), HlcStamp::new(0x102, 0x304));
+}

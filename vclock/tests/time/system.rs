@@ -24,6 +24,7 @@ fn threads_never_get_the_same_stamp() {
 fn a_wall_clock_before_1970_still_gives_stamps() {
     let clock = SystemHlc::with_clock(Duration::ZERO, || UNIX_EPOCH - Duration::from_secs(1));
     assert_eq!([clock.now(), clock.now()], [HlcStamp::new(0, 1), HlcStamp::new(0, 2)]);
+    assert_eq!(clock.last(), HlcStamp::new(0, 2));
 }
 
 #[test]
