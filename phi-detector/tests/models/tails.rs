@@ -319,3 +319,19 @@ pub(crate) fn a_peer_is_available_exactly_until_its_deadline() {
         }
     }
 }
+
+/// φ stays at the rarity of outliers until the normal intervals end, so rounding decides on which side of that the horizon is.
+#[test]
+fn a_threshold_at_the_rarity_of_outliers_has_the_shortest_horizon() {
+    let mut peer = Peer::new(Tail::new(window(1_000, ms(10_000)), ms(5), ms(1_000)).unwrap().into());
+    for heartbeats in 1..1_000 {
+        peer.receives(Trace::INTERVAL);
+        let rarity = peer.phi(250_000_000);
+
+        for phi in [3.0, rarity, f64::from_bits(rarity.to_bits() + 1)] {
+            let horizon = peer.horizon(&threshold(phi));
+            assert!(peer.phi(horizon) >= phi, "{heartbeats} heartbeats, φ {phi}: {horizon} ns");
+            assert!(peer.phi(horizon - 2) < phi, "{heartbeats} heartbeats, φ {phi}: {horizon} ns");
+        }
+    }
+}

@@ -126,7 +126,9 @@ impl Shape {
 
         let body = self.mean + threshold.deviations() * self.deviation;
         let rarer = threshold.nats() - self.rarity;
-        let outlier_phi = if rarer > 0.0 { self.limit() + self.excess * rarer } else { 0.0 };
+        // Compare as `reaches` does. φ is flat up to the limit, so other rounding would put the guess far off.
+        let is_in_tail = self.outlier_phi(0) < threshold.phi();
+        let outlier_phi = if is_in_tail { self.limit() + self.excess * rarer } else { 0.0 };
         let beats = to_float(lost.saturating_mul(self.beat()));
         least(body.max(outlier_phi).max(0.0) + beats, reaches)
     }
