@@ -1,7 +1,12 @@
 //! The commands and events that `RaftNode` adds to those of `Raft`.
 #![allow(clippy::panic, clippy::unwrap_used, reason = "a test fails by panicking")]
 
-use std::{cell::Cell, rc::Rc, time::Duration};
+use std::{
+    cell::Cell,
+    hash::{DefaultHasher, Hasher},
+    rc::Rc,
+    time::Duration,
+};
 
 use quorate_raft::{
     Body, Bytes, Effect, Image, Index, Lab, Members, MembersError, NodeId, QuorumError, Refusal, Role,
@@ -414,4 +419,18 @@ fn a_full_batch_fits_into_the_largest_message() {
     assert_eq!(proposed.count(), 180);
     assert!(largest.get() > MESSAGE_BYTES_MAX - 100, "no batch is full");
     assert!(largest.get() <= MESSAGE_BYTES_MAX, "a message may take {} bytes", largest.get());
+}
+
+/// The exhaustive search merges states with equal digests.
+#[test]
+fn nodes_with_different_logs_have_different_digests() {
+    let [first, second] = ["a", "b"].map(|data| {
+        let mut lab = cluster(|builder| builder);
+        outcome(&mut lab, A, Command::Propose(data.into()));
+
+        let mut hasher = DefaultHasher::new();
+        quorate_machine::Machine::digest(node(&lab, A), &mut hasher);
+        hasher.finish()
+    });
+    assert_ne!(first, second);
 }

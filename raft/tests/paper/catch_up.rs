@@ -360,3 +360,20 @@ fn the_log_that_a_compaction_keeps_can_be_trimmed_or_limited() {
     write_and_compact(&mut lab);
     assert!(is_compacted(&lab));
 }
+
+#[test]
+fn a_stalled_transfer_switches_to_the_new_snapshot_although_its_log_is_kept() {
+    let mut lab = Lab::with(&[&[][..]; 3], |config| config.log_keep_entries = 1);
+    lab.elect(id(1));
+    lab.isolate(id(3));
+    write_and_compact(&mut lab);
+    write_and_compact(&mut lab);
+    lab.lose(|packet| chunk_of(packet) >= Some(4));
+    lab.run_heartbeats(id(1), 700);
+    assert!(lab.disk(id(3)).partial.is_some());
+
+    write_and_compact(&mut lab);
+    lab.heal();
+    lab.run_heartbeats(id(1), 10);
+    assert_eq!(lab.status(id(3)).snapshot, lab.status(id(1)).snapshot);
+}

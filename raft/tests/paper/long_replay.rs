@@ -128,3 +128,18 @@ fn only_a_long_log_is_replayed_and_only_by_a_node_with_checkpoints_that_has_appl
         assert_eq!(result.is_err(), replays, "{log_bytes_max} bytes, {applied} applied");
     }
 }
+
+#[test]
+fn uncommitted_entries_do_not_make_a_replay_long() {
+    let mut lab = with_long_logs();
+    lab.compact(id(1), &OLD_STATE);
+    lab.isolate(id(1));
+    for _ in 0..40 {
+        lab.propose(id(1), "uncommitted");
+        lab.run();
+    }
+
+    lab.restart_with(id(1), |config| config.log_bytes_max = 1_000);
+    lab.expect_checkpoints(id(1));
+    assert_eq!(lab.raft_mut(id(1)).compact_before_start(|_, _| Err("replayed")), Ok(()));
+}

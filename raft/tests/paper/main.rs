@@ -23,6 +23,7 @@ mod restored;
 mod scenarios;
 mod snapshots;
 mod transfer;
+mod windows;
 
 /// `docs/design/paper.md` says which function implements a rule. Each must exist in the file that it names.
 #[test]

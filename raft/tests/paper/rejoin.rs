@@ -1,7 +1,7 @@
 //! A node that has lost its WAL returns under its old id. The paper does not cover this: see
 //! `docs/design/rejoining.md`.
 
-use quorate_raft::{Body, Event, Image, Index, LogId, Message, Role, Term};
+use quorate_raft::{Body, Event, IgnoreReason, Image, Index, LogId, Message, Role, Term};
 
 use super::lab::{Lab, Packet, at, carries_entries, id};
 
@@ -330,4 +330,32 @@ fn a_leader_lists_a_member_as_rejoining_until_it_has_the_barrier() {
 
     lab.run_heartbeats(id(1), 6);
     assert_eq!(lab.raft(id(1)).rejoining_members().count(), 0);
+}
+
+/// The barrier is at index 3.
+#[test]
+fn a_rejection_resets_only_a_match_index_that_it_contradicts_and_that_is_below_the_barrier() {
+    for (matched, prev, hint, remaining) in
+        [(2, 2, at(1, 1), 0), (2, 3, at(1, 2), 2), (2, 1, at(0, 0), 2), (3, 3, at(1, 1), 3)]
+    {
+        let mut lab = admitted();
+        let acknowledgement = Body::Appended { matched: Index(matched), round: 0 };
+        let rejection = Body::Rejected { prev: Index(prev), hint, round: 0 };
+        for body in [acknowledgement, rejection] {
+            lab.deliver(Packet { from: id(3), to: id(1), message: Message { term: Term(1), body } });
+        }
+
+        let progress = lab.raft(id(1)).progress().find(|peer| peer.id == id(3)).expect("a follower");
+        assert_eq!(progress.matched, Index(remaining), "matched {matched}, prev {prev}, {hint:?}");
+    }
+}
+
+#[test]
+fn a_candidate_with_an_equal_log_is_denied_because_of_the_rejoin() {
+    let mut lab = admitted();
+    let last = lab.status(id(3)).last;
+    assert!(!grants_vote(&mut lab, 2, last));
+
+    let ignored = lab.raft(id(3)).last_ignored().expect("a reason");
+    assert_eq!((ignored.peer, ignored.reason), (id(2), IgnoreReason::Rejoining));
 }

@@ -364,3 +364,11 @@ fn a_read_index_for_another_incarnation_stops_no_node() {
     receive(&mut lab, 2, 3, Body::AnsweredRead { incarnation: 9, sequence: 1, index: Index(2) });
     assert_eq!(reason(&lab, id(1)), None);
 }
+
+#[test]
+fn another_payload_in_the_same_term_stops_a_node_that_has_committed_nothing() {
+    let mut lab = Lab::of_logs(&[&[1, 1], &[], &[]]);
+    let entries = [Entry { term: Term(1), payload: Payload::Data("other".into()) }].into_iter().collect();
+    receive(&mut lab, 2, 1, Body::Append { prev: at(1, 1), entries, committed: Index::ZERO, round: 0 });
+    assert_eq!(conflict(&lab, id(1)), Some(2));
+}
