@@ -104,3 +104,12 @@ impl Lattice for Clocks {
 }
 
 quorate_sim::value_laws!(@scaled clock_laws, Clocks; order, growth, join);
+
+/// Each of the two blocks has 32 counters, of which one is ahead. The bound counts one more.
+#[test]
+fn the_false_positive_rate_counts_only_the_counters_that_are_ahead() {
+    let earlier = BloomClock::<64, 2>::new();
+    let mut later = BloomClock::new();
+    later.increment(b"event").unwrap();
+    assert_eq!(earlier.compare(&later), BloomCausality::ProbablyBefore { mistaken: 1.0 / 256.0 });
+}
