@@ -5,7 +5,7 @@
 use std::{alloc::System, hint::black_box, num::NonZeroU32, process::ExitCode};
 
 use quorate_hashring::{
-    AddError, Anchor, Elastic, Hashing, Hrw, Jump, JumpBack, KeyHash, Maglev, MaglevSize, ModN, Node,
+    AddError, Anchor, Elastic, Hashing, Hrw, Jump, JumpBack, KeyHash, Maglev, MaglevSize, ModN, Node, NodeIx,
     NodeMap, Nodes, Place, PlaceExt as _, Plan, Ring, RingDialect, Rule, SlotSpec, Slots, Weight,
     plan::Progress,
 };
@@ -33,6 +33,9 @@ fn main() -> ExitCode {
         test("lookups_do_not_allocate", lookups_do_not_allocate),
         test("rings_are_as_large_as_they_say", rings_are_as_large_as_they_say),
         test("adding_nodes_does_not_copy_the_ring", adding_nodes_does_not_copy_the_ring),
+        test("changing_any_node_does_not_copy_the_ring", changing_any_node_does_not_copy_the_ring),
+        test("free_slots_are_at_most_half_of_the_tokens", free_slots_are_at_most_half_of_the_tokens),
+        test("tables_report_their_documented_size", tables_report_their_documented_size),
         test("a_list_of_nodes_builds_the_table_once", a_list_of_nodes_builds_the_table_once),
         test("replicas_of_a_map_allocate_only_the_result", replicas_of_a_map_allocate_only_the_result),
         test("live_replicas_cost_the_same_for_each_change", live_replicas_cost_the_same_for_each_change),
@@ -52,6 +55,12 @@ fn run_with_little_memory() {
     let status =
         std::process::Command::new("sh").args(["-c", &script]).arg(program).status().expect("a shell");
     assert!(status.success(), "{status}");
+
+    assert_eq!(
+        ring(530_000, 1).token_count(),
+        530_000,
+        "a ring that is large enough to be checked, and fits"
+    );
 }
 
 /// These weights are within `Ring::TOKENS_MAX`. The tokens of the second one fit into the memory, but not the
@@ -73,6 +82,11 @@ fn tokens_beyond_the_memory_are_rejected() {
         assert!(errors.iter().all(|error| error.contains("not enough memory")), "{errors:?}");
         assert_eq!(ring, before);
     }
+    let error = ring(1, 0).add_node(Node::new("a").weighing(Weight::new(1 << 28).expect("not zero")));
+    assert!(
+        error.expect_err("too large").to_string().contains("not enough memory"),
+        "the limit itself is allowed"
+    );
     assert_eq!(ring(300_000, 1).token_count(), 300_000, "a large ring that fits");
 
     println!("rings beyond the memory are rejected");
@@ -164,6 +178,54 @@ fn rings_are_as_large_as_they_say() {
         assert_eq!(bytes(|| ring.clone()) - of_nodes, says, "{count} tokens");
         println!("{count} tokens: {says} bytes");
     }
+
+    let mut clustered = Ring::default();
+    clustered.add_at(Node::new("a"), (0..100).collect()).expect("a new name");
+    assert!(clustered.table_bytes() <= 15 * 100);
+    assert!(clustered.table_bytes() > ring(100, 1).table_bytes(), "the cluster needs a larger index");
+}
+
+fn tables_report_their_documented_size() {
+    let mut all = nodes(10);
+    let remainder = ModN::new(Hashing::default()).with_nodes(all.clone()).expect("weights of 1");
+    assert_eq!(remainder.table_bytes(), 10 * size_of::<NodeIx>());
+
+    let slots = Slots::new(SlotSpec { count: 50, copies: 3, ..SlotSpec::default() }).expect("few");
+    assert_eq!(slots.with_nodes(all.clone()).table_bytes(), 50 * 3 * size_of::<NodeIx>());
+
+    all.add(Node::new("heavy").weighing(Weight::new(2).expect("not zero"))).expect("new");
+    assert_eq!(Hrw::default().with_nodes(all).expect("few").table_bytes(), 12 * 11 + 8 * 2);
+}
+
+/// With 52 nodes the ring has just over 2¹³ tokens, and with 51 just under. One node has the first token.
+fn changing_any_node_does_not_copy_the_ring() {
+    let mut ring = ring(160, 51);
+    ring.add_node("node-51").expect("a new name");
+    for number in 0..52 {
+        let name = format!("node-{number}");
+        let changes = bytes(|| {
+            ring.remove_node(&name).expect("a node");
+            ring.add_node(name.as_str()).expect("a new name");
+            ring.set_weight(&name, Weight::new(2).expect("not zero")).expect("a node");
+            ring.set_weight(&name, Weight::ONE).expect("a node");
+        });
+        assert!(changes < ring.table_bytes() / 2, "{changes} bytes for {name}");
+    }
+}
+
+/// The index may be twice as large as that of a new ring. Small rings have a few more free slots.
+fn free_slots_are_at_most_half_of_the_tokens() {
+    let mut ring = ring(20, 0);
+    for number in (0..100).chain(0..100) {
+        let name = format!("node-{number}");
+        if ring.remove_node(&name).is_err() {
+            ring.add_node(name).expect("a new name");
+        }
+
+        let tokens = ring.token_count();
+        let max = 8 * (tokens + tokens / 2 + 40) + 2 * tokens.next_power_of_two();
+        assert!(ring.table_bytes() <= max, "{} bytes for {tokens} tokens", ring.table_bytes());
+    }
 }
 
 /// A copy per node would allocate a hundred times the size of the ring.
@@ -188,7 +250,7 @@ fn a_list_of_nodes_builds_the_table_once() {
         let build = bytes(|| with_nodes(empty.clone(), all.clone()));
 
         let mut map = NodeMap::from_fn(empty.clone(), |_| ());
-        for list in [&list[..40], &list[10..]] {
+        for list in [&list[..40], &list[10..], &list[16..]] {
             let set = bytes(|| map.set_nodes(list.to_vec(), |_| ()).expect("the nodes fit"));
             assert!(set <= 2 * build, "{set} bytes, and {build} for one build");
         }
@@ -198,6 +260,14 @@ fn a_list_of_nodes_builds_the_table_once() {
     check(&Ring::like(RingDialect::Libketama), Ring::with_nodes);
     check(&Ring::like(RingDialect::Envoy { size_min: 1024 }), Ring::with_nodes);
     check(&Ring::default(), Ring::with_nodes);
+
+    // Each single change would copy a ring with explicit tokens.
+    let mut explicit = Ring::default();
+    explicit.add_at(Node::new("node-30").within(["zone-0"]), vec![7]).expect("a new name");
+    check(&explicit, Ring::with_nodes);
+
+    let collected = bytes(|| (0..60).map(|number| (number.to_string(), ())).collect::<NodeMap<_>>());
+    assert!(collected <= 2 * bytes(|| ring(160, 60)), "{collected} bytes");
 }
 
 /// Grouping the nodes by zone for each key would allocate.

@@ -1,7 +1,7 @@
 //! Settings from configuration files.
 #![allow(clippy::unwrap_used, reason = "a test fails loudly")]
 
-use quorate_hashring::{Hashing, Node, Rule, SlotSpec, Weight};
+use quorate_hashring::{Hashing, Node, Ring, Rule, SlotSpec, Weight, plan::Fraction};
 use serde::de::DeserializeOwned;
 use serde_json::from_str;
 
@@ -25,12 +25,18 @@ fn missing_fields_get_their_defaults() {
 #[test]
 fn invalid_settings_are_rejected() {
     rejects::<Node>(r#"{"name": "a", "wieght": 2}"#, "unknown field `wieght`");
+    rejects::<Node>(r#"{"name": "a", "weight": 2, "paht": []}"#, "unknown field `paht`");
+    rejects::<Node>("7", "expected a node with a name");
+    rejects::<Fraction>("7", "expected a fraction");
+    rejects::<Ring>(r#"{"version": 1}"#, "ring/1");
     rejects::<Node>(r#"{"name": "a", "weight": 0}"#, "a weight must be at least 1");
     rejects::<Node>(r#"{"name": "a", "name": "b"}"#, "duplicate field `name`");
     rejects::<Node>(r#"{"weight": 2}"#, "missing field `name`");
     rejects::<SlotSpec>(r#"{"cuont": 2}"#, "unknown field `cuont`");
     rejects::<SlotSpec>(r#"{"count": 0}"#, "slots, not 0");
     rejects::<SlotSpec>(r#"{"count": 16777216, "copies": 5}"#, "replicas in total");
+    rejects::<SlotSpec>(r#"{"copies": 33}"#, "not 33");
+    assert!(from_str::<SlotSpec>(r#"{"copies": 32}"#).is_ok());
 }
 
 #[test]

@@ -167,6 +167,18 @@ fn adding_undoes_the_last_removal() {
         once.add(node).unwrap();
         assert_eq!(once, anchor, "the same indexes, and equal");
 
+        assert!(anchor.steps(KeyHash::new(7)) > 0);
+
+        // One position gets a chain of 40 buckets. Its list counts, and is freed when they are back.
+        let chain = (0..1).chain((11..50).rev());
+        let removed: Vec<_> = chain.map(|number| once.remove(&number.to_string()).unwrap()).collect();
+        let list_bytes = once.table_bytes() - anchor.table_bytes();
+        assert!((4 * 40..=16 * 40).contains(&list_bytes), "{list_bytes}");
+        for node in removed.into_iter().rev() {
+            once.add(node).unwrap();
+        }
+        assert_eq!(once.table_bytes(), anchor.table_bytes());
+
         let mut rng = Rng::new(4);
         let mut undone = Vec::new();
         for step in 0..50_u64 {

@@ -4,8 +4,8 @@ use std::{fmt, rc::Rc};
 
 use quickcheck::Gen;
 use quorate_hashring::{
-    AddReason, Anchor, Elastic, Hashing, Hrw, Jump, JumpBack, KeyHash, Maglev, MaglevSize, ModN, Node, Nodes,
-    Place, PlaceExt as _, Weight, WeightReason,
+    AddReason, Anchor, Elastic, Hashing, Hrw, Jump, JumpBack, KeyHash, Maglev, MaglevSize, ModN, Node,
+    NodeIx, Nodes, Place, PlaceExt as _, Walk, Weight, WeightReason,
 };
 use quorate_machine::Rng;
 use quorate_sim::{
@@ -40,6 +40,50 @@ pub(crate) fn a_preference_list_has_each_node_once() {
                 }
             }
         }
+    }
+}
+
+#[test]
+fn a_walk_knows_how_many_nodes_are_left() {
+    for (kind, table) in tables(3) {
+        let mut walk = Walk::new();
+        let mut list = table.preferences(b"key");
+        for returned in 0..=3 {
+            assert_eq!((walk.len(), walk.is_empty()), (returned, returned == 0), "{kind}");
+            assert_eq!(list.size_hint(), (0, Some(3 - returned)), "{kind}");
+            assert_eq!(table.follow(table.hash(b"key"), &mut walk), list.next(), "{kind}");
+        }
+    }
+}
+
+/// A table whose first node owns every hash.
+struct First(Hrw);
+
+impl Place for First {
+    fn nodes(&self) -> &Nodes {
+        self.0.nodes()
+    }
+
+    fn hash(&self, key: &[u8]) -> KeyHash {
+        self.0.hash(key)
+    }
+
+    fn locate(&self, _: KeyHash) -> Option<NodeIx> {
+        Some(NodeIx::new(0))
+    }
+
+    fn table_bytes(&self) -> usize {
+        0
+    }
+}
+
+#[test]
+fn nodes_that_no_rehash_finds_follow_in_rendezvous_order() {
+    let nodes = Nodes::of((0..12).map(|number| Node::new(number.to_string()))).unwrap();
+    let table = First(Hrw::default().with_nodes(nodes).unwrap());
+    for hash in hashes(5, 10) {
+        let others = table.0.preferences_of(hash).filter(|node| node.get() != 0);
+        assert!(table.preferences_of(hash).skip(1).eq(others), "{hash:?}");
     }
 }
 

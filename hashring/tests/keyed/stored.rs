@@ -3,7 +3,8 @@
 use std::fmt::Debug;
 
 use quorate_hashring::{
-    Anchor, Elastic, Hashing, Hrw, Jump, JumpBack, KeyHash, Maglev, MaglevSize, ModN, Node, Place, Weight,
+    Anchor, Elastic, Hashing, Hrw, Jump, JumpBack, KeyHash, Maglev, MaglevSize, ModN, Node, Nodes, Place,
+    Weight,
 };
 use quorate_machine::Rng;
 use quorate_sim::depth;
@@ -49,6 +50,7 @@ pub(crate) fn tables_round_trip_with_their_history() {
     live(ModN::new(hashing), 1);
     live(Anchor::new(hashing), 1);
     live(Anchor::reserving(hashing, 70), 1);
+    comes_back(&Anchor::reserving(hashing, 1).with_nodes(Nodes::of([Node::new("a")]).unwrap()).unwrap());
     live(Hrw::new(hashing), 9);
     live(Maglev::new(hashing, size), 9);
     live(Maglev::envoy(size), 9);

@@ -4,7 +4,8 @@ use core::time::Duration;
 
 use quorate_hashring::{
     Decision, FanOut, HotKeys, LoadLimits, LoadLimitsError, LoadSplit, Place as _, PlaceExt as _, RangeId,
-    RangeMap, SlotSpec, Slots, Touched,
+    RangeMap, SlotSpec, Slots,
+    Touched::{self, Key, Span},
 };
 use quorate_machine::Rng;
 use quorate_sim::depth;
@@ -28,7 +29,7 @@ fn low_limits() -> LoadLimits {
 fn twelve_seconds(load: &mut LoadSplit<u64>, rate: u32, mut key: impl FnMut() -> u64) -> Duration {
     let mut now = Duration::ZERO;
     for _ in 0..rate * 12 {
-        load.record(Touched::Key(&key()), 1, now);
+        load.record(Key(&key()), 1, now);
         now += SECOND / rate;
     }
     now
@@ -155,7 +156,7 @@ impl World {
                 for _ in 0..rate {
                     let id = self.map.locate(&key).id;
                     let load = self.loads.get_mut(&id).unwrap();
-                    load.record(Touched::Key(&key), 1, self.now);
+                    load.record(Key(&key), 1, self.now);
                 }
             }
             self.now += SECOND;
@@ -193,7 +194,7 @@ fn load_splitting_handles_range_requests_and_backward_clocks() {
     for request in 0..60_000_u64 {
         let from = request % 10;
         let to = 1_000 + request % 10;
-        load.record(Touched::Span(&from, &to), 1, now);
+        load.record(Span(&from, &to), 1, now);
         now += SECOND / 5_000;
     }
     assert_eq!(load.decide(now), Decision::Keep, "a range is cut that is always read as a whole");
@@ -204,8 +205,8 @@ fn load_splitting_handles_range_requests_and_backward_clocks() {
     now = SECOND;
     for request in 0..60_000_u64 {
         let key = request.wrapping_mul(2_654_435_761) % 1_000;
-        wrong.record(Touched::Span(&key, &0), 1, now);
-        right.record(Touched::Span(&key, &(key + 1)), 1, now);
+        wrong.record(Span(&key, &0), 1, now);
+        right.record(Span(&key, &(key + 1)), 1, now);
         now += SECOND / 5_000;
     }
     assert_eq!(
@@ -220,8 +221,8 @@ fn load_splitting_handles_range_requests_and_backward_clocks() {
     assert_eq!(right.decide(now + SECOND * 400), Decision::Merge, "an idle range is not cold");
     assert_eq!(right.decide(SECOND), Decision::Merge, "a clock that goes back makes it warm");
 
-    right.record(Touched::Key(&1), u64::MAX, Duration::MAX);
-    right.record(Touched::Key(&1), u64::MAX, Duration::MAX);
+    right.record(Key(&1), u64::MAX, Duration::MAX);
+    right.record(Key(&1), u64::MAX, Duration::MAX);
     assert_eq!(right.decide(Duration::MAX), Decision::Merge, "the end of time is warm");
 
     for (limits, expected) in [
@@ -245,6 +246,8 @@ fn load_splitting_handles_range_requests_and_backward_clocks() {
         let made = LoadSplit::<u64>::new(limits, 0).map(|_| ());
         assert_eq!(made, Err(expected));
     }
+    let highest = LoadLimits { samples: 1_024, imbalance_max: 1_000, spanning_max: 1_000, ..low_limits() };
+    assert!(LoadSplit::<u64>::new(highest, 0).is_ok());
 }
 
 /// Compared with exact counts: each estimate is within its stated error, no error exceeds `total / m`, and no
@@ -347,7 +350,7 @@ fn splits_and_merges_wait_for_sustained_load() {
                 let requests: u32 = if interrupted == Some(second) { other } else { rate };
                 for request in 0..requests {
                     let now = SECOND * second + SECOND / 1_000 * request;
-                    load.record(Touched::Key(&(request.wrapping_mul(2_654_435_761) % 64)), 1, now);
+                    load.record(Key(&(request.wrapping_mul(2_654_435_761) % 64)), 1, now);
                 }
                 load.decide(SECOND * (second + 1)) != Decision::Keep
             });
@@ -359,4 +362,101 @@ fn splits_and_merges_wait_for_sustained_load() {
             );
         }
     }
+}
+
+/// Limits under which any load is high, and a decision needs no time.
+fn eager() -> LoadLimits {
+    LoadLimits { split_rate: 1, merge_rate: 0, sustained: Duration::ZERO, ..LoadLimits::default() }
+}
+
+/// Makes the range hot in the second from `start`, and decides about these requests with their costs.
+fn decide(load: &mut LoadSplit<u64>, start: Duration, requests: &[(Touched<'_, u64>, u64)]) -> Decision<u64> {
+    load.record(Key(&0), 1, start);
+    for &(touched, cost) in requests {
+        load.record(touched, cost, start + SECOND);
+    }
+    load.decide(start + SECOND)
+}
+
+fn decision(requests: &[(Touched<'_, u64>, u64)]) -> Decision<u64> {
+    decide(&mut LoadSplit::new(eager(), 0).unwrap(), Duration::ZERO, requests)
+}
+
+/// By default a key must have seen a load of 100, its sides differ by at most a quarter, and at most half of
+/// the load spans it.
+#[test]
+fn a_split_key_is_accepted_up_to_each_limit() {
+    for (left, right, spanning, expected) in [
+        (30, 30, 40, Decision::Split(50)),
+        (30, 30, 39, Decision::Keep),
+        (500, 300, 0, Decision::Split(50)),
+        (501, 300, 0, Decision::Keep),
+        (100, 100, 200, Decision::Split(50)),
+        (100, 100, 201, Decision::Keep),
+    ] {
+        let requests =
+            [(Key(&50), 1), (Span(&10, &50), left), (Span(&50, &50), right), (Span(&40, &60), spanning)];
+        assert_eq!(decision(&requests), expected, "{requests:?}");
+    }
+}
+
+#[test]
+fn the_split_key_is_the_most_even_one_that_has_load() {
+    for (cost, at) in [(1, 60), (0, 50)] {
+        let requests = [(Key(&50), 1), (Key(&60), cost), (Key(&10), 450), (Key(&55), 50), (Key(&70), 500)];
+        assert_eq!(decision(&requests), Decision::Split(at));
+    }
+}
+
+#[test]
+fn a_range_is_split_only_if_no_key_can_have_more_than_half_of_the_load() {
+    assert_eq!(decision(&[(Key(&50), 1), (Key(&10), 100), (Key(&50), 99)]), Decision::Split(50));
+    assert_eq!(decision(&[(Key(&50), 1), (Key(&10), 101), (Key(&50), 99)]), Decision::HotKey(10));
+
+    // Key 10 has 105 of 202, but loses its counter to the other keys in between.
+    let others: Vec<u64> = (60..76).collect();
+    let mut requests = vec![(Key(&50), 1), (Key(&10), 5)];
+    requests.extend(others.iter().map(|key| (Key(key), 6)));
+    requests.push((Key(&10), 100));
+    assert_eq!(decision(&requests), Decision::Keep);
+}
+
+#[test]
+fn a_range_that_cools_down_forgets_its_sample() {
+    let mut load = LoadSplit::new(eager(), 0).unwrap();
+    assert_eq!(decide(&mut load, Duration::ZERO, &[(Key(&10), 1_000)]), Decision::HotKey(10));
+    assert_eq!(decide(&mut load, SECOND * 5, &[(Key(&20), 100)]), Decision::HotKey(20));
+}
+
+/// There is one candidate, which any request after it makes acceptable.
+#[test]
+fn keys_are_sampled_in_proportion_to_their_cost() {
+    let limits = LoadLimits { samples: 1, seen_min: 0, imbalance_max: 1_000, ..eager() };
+    let requests = [(Key(&1), 10_000), (Key(&2), 20_000), (Key(&3), 30_000), (Key(&4), 40_000), (Key(&5), 1)];
+    let decisions: Vec<_> = (0..1_000)
+        .map(|seed| decide(&mut LoadSplit::new(limits, seed).unwrap(), Duration::ZERO, &requests))
+        .collect();
+
+    for key in 1..=4 {
+        let times = decisions.iter().filter(|&&decision| decision == Decision::Split(key)).count() as u64;
+        assert!(times.abs_diff(100 * key) < 60, "key {key} is chosen {times} times");
+    }
+}
+
+#[test]
+fn a_call_within_a_window_does_not_shift_its_end() {
+    let mut load = LoadSplit::new(LoadLimits { calm: SECOND, ..low_limits() }, 0).unwrap();
+    load.record(Key(&0), 70, Duration::ZERO);
+    assert_eq!(load.decide(SECOND * 3 / 2), Decision::Keep);
+    assert_eq!(load.decide(SECOND * 2), Decision::Merge);
+}
+
+#[test]
+fn counts_are_exact_while_a_counter_is_free() {
+    let mut keys = HotKeys::new(3).unwrap();
+    keys.record(&'a', 3);
+    keys.record(&'b', 1);
+    assert_eq!(keys.error(), 0);
+    assert!(!keys.is_hot(&'b', 4), "a quarter is not more than a quarter");
+    assert!(keys.is_hot(&'b', 5));
 }

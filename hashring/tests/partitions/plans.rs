@@ -6,7 +6,7 @@ use std::{cmp::Ordering, sync::Arc};
 use quorate_hashring::{
     Elastic as _, Hashing, Hrw, KeyHash, ModN, Node, Nodes, Place, PlaceExt as _, Plan, RangeMap, Ring, Rule,
     SlotSpec, Slots, Spread, Weight,
-    plan::{Fingerprint, Fraction, HashSpan, KeySpan, PlanError, Region as _, moved_keys},
+    plan::{Fingerprint, Fraction, HashSpan, KeySpan, PlanError, Progress, Region as _, moved_keys},
 };
 use quorate_machine::Rng;
 use quorate_sim::depth;
@@ -83,6 +83,9 @@ pub(crate) fn plans_are_the_exact_difference() {
             plan.is_between(Fingerprint::of(&old, copies).unwrap(), Fingerprint::of(&new, copies).unwrap())
         );
 
+        assert_eq!(plan.is_empty(), plan.changes().is_empty());
+        assert_eq!(Progress::new(&plan).is_empty(), plan.move_count() == 0);
+
         let zoned = round % 2 == 0 && copies > 0;
         let rule = Rule::copies(u16::try_from(copies.max(1)).unwrap_or(1)).strict(0);
         let spreads =
@@ -138,6 +141,11 @@ fn the_arcs_of_a_plan_cover_exactly_the_changed_hashes() {
 
     let all = plan.changes()[0].region();
     assert_eq!(all.extent(), 1 << 64);
+    assert_eq!(
+        all.joined(&HashSpan { after: all.to, to: all.to ^ 1 }),
+        None,
+        "nothing follows the whole ring"
+    );
     assert_eq!(plan.moved(), Fraction::new(1, 1));
     assert_eq!(plan.minimum(), Fraction::new(1, 1));
 
@@ -223,6 +231,11 @@ fn a_plan_moves_at_least_the_unavoidable_fraction() {
     let swapped = moved_keys(&heavy(&[1, 1]), &heavy(&[1]), []).minimum;
     assert_eq!(swapped, Fraction::new(1, 2));
 
+    // A drained node is still in the table, but has no share.
+    let slots = table(SlotSpec { count: 240, ..SlotSpec::default() }, nodes(&[1, 1, 1], &[]));
+    let plan = Plan::between(&slots, &slots.drained(&["a"]).unwrap(), 1).unwrap();
+    assert_eq!(plan.minimum(), Fraction::new(1, 3));
+
     // With a single replica, rebalancing moves exactly the minimum.
     for count in [100, 240, 1_000] {
         let spec = SlotSpec { count, ..SlotSpec::default() };
@@ -245,6 +258,8 @@ fn a_plan_has_the_fingerprints_of_both_tables() {
     assert_eq!(plan.old(), Fingerprint::of(&old, 2).unwrap());
     assert_eq!(plan.new_table(), Fingerprint::of(&new, 2).unwrap());
     assert_ne!(plan.old(), plan.new_table());
+    assert!(!plan.is_between(plan.old(), plan.old()));
+    assert_eq!(Plan::between(&&old, &&new, 2).unwrap(), plan, "references have the same plan");
 }
 
 type Owners = Vec<Arc<str>>;
@@ -258,6 +273,26 @@ pub(crate) fn range_plan(
 
 fn owners(names: &[&str]) -> Owners {
     names.iter().map(|name| Arc::from(*name)).collect()
+}
+
+/// A plan with one range for each pair of old and new nodes. Each letter is the name of a node.
+pub(crate) fn plan_of(changes: &[[&str; 2]]) -> Plan<KeySpan<u8>> {
+    let [old, new] = [0, 1].map(|side| {
+        let mut map = RangeMap::new(Owners::new());
+        for (start, change) in (1..).zip(changes) {
+            let (_, id) = map.split(map.locate(&start).id, start, map.locate(&start).epoch).unwrap();
+            let names = change[side].chars().map(|name| name.to_string().into()).collect();
+            map.assign(id, names, map.locate(&start).epoch).unwrap();
+        }
+        map
+    });
+    range_plan(&old, &new).unwrap()
+}
+
+#[test]
+fn a_move_has_the_position_of_its_new_node_or_else_of_the_dropped_one() {
+    let plan = plan_of(&[["abc", "ad"]]);
+    assert!(plan.moves().map(|made| made.replica).eq([1, 2]), "{plan:?}");
 }
 
 /// A map after some random changes, and after some more.
@@ -335,6 +370,8 @@ fn fractions_are_exact() {
             assert_eq!((one == two), (a * d == c * b), "{a}/{b} and {c}/{d}");
         }
     }
+
+    assert_eq!(Fraction::new(3, 8).as_f64().to_string(), "0.375");
 
     let most = u128::MAX;
     for (one, two, order) in [
@@ -431,6 +468,7 @@ fn keys_are_counted_where_there_are_no_regions() {
     let none = ModN::new(Hashing::default()).with_nodes(Nodes::new()).unwrap();
     let born = moved_keys(&none, &hrw(&all), hashes.iter().copied());
     assert_eq!((born.moved, born.needless), (4_000, 0), "{born:?}");
+    assert_eq!(born.keys, 4_000);
     assert_eq!(moved_keys(&none, &none, []).part(), Fraction::ZERO, "nothing of nothing");
 }
 

@@ -61,3 +61,15 @@ pub(crate) fn a_stale_range_epoch_is_rejected() {
     assert_eq!(refused, Err(MergeError::StaleEpoch { id: right, current }), "an old epoch may merge");
     assert_eq!(map, before, "a rejected change has changed something");
 }
+
+#[test]
+fn a_range_ends_before_the_start_of_the_next() {
+    let mut map: RangeMap<u8, char> = RangeMap::new('a');
+    let (left, right) = map.split(map.locate(&0).id, 100, map.locate(&0).epoch).unwrap();
+    assert!(map.span(0..100).map(|range| range.id).eq([left]));
+
+    for (id, at) in [(left, 100), (right, 99)] {
+        let error = map.split(id, at, map.get(id).unwrap().epoch).unwrap_err();
+        assert_eq!(error.reason, SplitReason::Outside);
+    }
+}

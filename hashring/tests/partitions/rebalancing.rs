@@ -115,6 +115,47 @@ pub(crate) fn no_table_with_as_many_replicas_is_nearer() {
     assert!(!depth::is_full() || has_chain, "no table needs a chain");
 }
 
+/// Whether a cycle of moves between the nodes would keep their loads and save a move (Floyd and Warshall).
+fn has_saving_cycle(before: &[Vec<u32>], after: &[Vec<u32>], zones: &[&str]) -> bool {
+    let mut costs = [[1_000_i64; 6]; 6];
+    for (old, new) in before.iter().zip(after) {
+        for (&from, to) in new.iter().flat_map(|from| (0..6).map(move |to| (from, to))) {
+            if new.iter().all(|&other| other == from || zones[other as usize] != zones[to as usize]) {
+                let cost = &mut costs[from as usize][to as usize];
+                *cost = (*cost).min(i64::from(old.contains(&from)) - i64::from(old.contains(&to)));
+            }
+        }
+    }
+
+    for via in 0..6 {
+        for (from, to) in (0..6).flat_map(|from| (0..6).map(move |to| (from, to))) {
+            costs[from][to] = costs[from][to].min(costs[from][via] + costs[via][to]);
+        }
+    }
+    (0..6).any(|node| costs[node][node] < 0)
+}
+
+/// Random tables with many replicas per node leave few direct moves, so they need several chains.
+#[test]
+fn a_crowded_table_is_drained_in_one_pass_with_the_fewest_moves() {
+    let zones = ["n", "n", "s", "s", "w", "e"];
+    let choices = sets(6, 3, &[(0, 1), (2, 3)]);
+    let mut rng = Rng::new(16);
+    for _ in 0..depth::scaled(2_000).max(150) {
+        let mut below = |bound: usize| usize::try_from(rng.below(bound as u64)).unwrap();
+        let weights = [(); 6].map(|()| [1, 2, 5][below(3)]);
+        let before: Vec<_> = (0..12).map(|_| choices[below(choices.len())].clone()).collect();
+        let leaving = [&[][..], &["a"], &["e"], &["e", "f"]][below(4)];
+
+        let table = filled(spec(12, 3, Some(0)), &nodes(&weights, &zones), &before);
+        let drained = table.drained(leaving).unwrap();
+        let after = replicas(&drained);
+        assert!(leaving.iter().all(|name| drained.load(name) == Some(0)), "{before:?} becomes {after:?}");
+        assert!(!has_saving_cycle(&before, &after, &zones), "{before:?} becomes {after:?}");
+        assert_eq!(loads(&drained.drained(leaving).unwrap()), loads(&drained), "{before:?}, {weights:?}");
+    }
+}
+
 /// Random weights and zones of some nodes.
 fn world(rng: &mut Rng) -> (Vec<u32>, Vec<&'static str>) {
     const ZONES: [&str; 4] = ["n", "s", "w", "e"];

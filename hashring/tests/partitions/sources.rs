@@ -12,7 +12,7 @@ use quorate_hashring::{
 use quorate_machine::Rng;
 use quorate_sim::depth;
 
-use super::tables::table;
+use super::{plans::plan_of, tables::table};
 
 const DEAD: &str = "dead";
 
@@ -86,6 +86,11 @@ fn the_other_nodes_share_the_reads_of_a_dead_one() {
     // The node that leaves sends its 12 replicas one after the other, and then drops the last one.
     assert_eq!(waves(&[]), 13);
     assert!(waves(&[DEAD]) <= 6, "{}", waves(&[DEAD]));
+
+    // Two nodes send two replicas each.
+    let plan = plan_of(&[["xab", "cab"], ["xab", "dab"], ["xab", "eab"], ["xab", "fab"]]);
+    let schedule = Schedule::without_sources(&plan, MoveLimits::default(), |_| 1, &["x"]).unwrap();
+    assert_eq!(schedule.waves().count(), 3);
 }
 
 /// Executes the steps that are ready. Copies to the `dead` nodes fail.

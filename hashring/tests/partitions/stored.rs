@@ -124,6 +124,11 @@ fn stored_formats_are_the_same_in_every_release() {
     }
     let print = Fingerprint::of(&new, 2).unwrap().to_string();
     assert_eq!(print, PRINT);
+
+    // Numbers become strings only beyond 64 bits.
+    let widest = PLAN.replace("\"all\":8", &format!("\"all\":{}", u64::MAX));
+    assert_eq!(returns(&serde_json::from_str::<Plan<u32>>(&widest).unwrap()), widest);
+    assert_eq!(returns(&Fraction::new(1, u64::MAX.into())), format!("[1,{}]", u64::MAX));
 }
 
 const SLOTS: &str = r#"{"version":"slots/1","hashing":{"id":"sip13/1","key":[0,0]},"count":4,"copies":2,"apart":null,"tags":false,"epoch":2,"nodes":[{"name":"a","weight":1,"path":["n"]},{"name":"b","weight":2,"path":[]}],"runs":[[1,[1,0]],[2,[0,1]],[1,[1,0]]],"pinned":[]}"#;
@@ -175,12 +180,21 @@ pub(crate) fn impossible_tables_and_plans_are_rejected() {
         PLAN,
         &[("plan/1", "plan/0"), ("\"all\":8", "\"all\":1"), ("[1,4]", "[2,8]"), ("[1,4]", "[5,4]")],
     );
+    spoilt::<Plan<u32>>(
+        PLAN,
+        &[
+            (r#"["b","a"]"#, r#"["a","a"]"#),
+            (r#"["b","c"]"#, r#"["c","c"]"#),
+            ("\"region\":1", "\"region\":0"),
+        ],
+    );
     spoilt::<Progress>(
         PROGRESS,
         &[
             ("\"failures\":[]", "\"failures\":[[2,1]]"),
             ("\"failures\":[]", "\"failures\":[[0,0]]"),
             ("\"failures\":[]", "\"failures\":[[1,1],[0,1]]"),
+            ("\"failures\":[]", "\"failures\":[[1,1],[1,1]]"),
             ("\"Waiting\"", "\"Gone\""),
             ("progress/1", "plan/1"),
         ],
@@ -249,6 +263,8 @@ fn regions_out_of_order_are_not_read() {
         r#"{"version":"hot-keys/1","capacity":1,"total":5,"counted":[[1,4,0],[2,1,0]]}"#,
         r#"{"version":"hot-keys/1","capacity":2,"total":5,"counted":[[1,5,5]]}"#,
         r#"{"version":"hot-keys/1","capacity":2,"total":5,"counted":[[1,5,1]]}"#,
+        r#"{"version":"hot-keys/1","capacity":2,"total":5,"counted":[[1,3,0],[1,2,0]]}"#,
+        r#"{"version":"hot-keys/1","capacity":1,"total":5,"counted":[[1,5,5]]}"#,
         r#"{"version":"hot-keys/1","capacity":0,"total":0,"counted":[]}"#,
         r#"{"version":"hot-keys/1","capacity":99999999999,"total":0,"counted":[]}"#,
     ] {

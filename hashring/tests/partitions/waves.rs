@@ -13,7 +13,7 @@ use quorate_machine::Rng;
 use quorate_sim::{depth, harness::shuffle};
 
 use super::{
-    plans::{change_nodes, range_maps, range_plan, ring, ring_of},
+    plans::{change_nodes, plan_of, range_maps, range_plan, ring, ring_of},
     tables::{nodes, table},
 };
 
@@ -199,4 +199,39 @@ fn steps_out_of_turn_change_nothing() {
     let alone = |wave: Vec<Step<u32>>| wave.iter().filter(|step| step.action == Action::Add).count() <= 1;
     assert!(schedule.waves().all(alone), "what is too large does not go alone");
     assert_eq!(schedule.waves().count(), plan.moves().count() + 1);
+}
+
+#[test]
+fn the_least_number_of_waves_is_that_of_the_busiest_node_or_region() {
+    for (changes, waves) in [
+        (&[][..], 0),
+        (&[["ab", "cd"]], 4),
+        (&[["a", "ab"], ["a", "ac"], ["a", "ad"]], 3),
+        // The last drop needs a wave of its own.
+        (&[["a", "b"], ["a", "c"], ["a", "d"]], 4),
+    ] {
+        let plan = plan_of(changes);
+        let schedule = Schedule::new(&plan, MoveLimits::default(), |_| 1).unwrap();
+        assert_eq!(schedule.waves_min(), waves, "{changes:?}");
+    }
+}
+
+#[test]
+fn stored_progress_with_impossible_stages_is_rejected() {
+    for (change, stages, is_possible) in [
+        (["a", "b"], &["Added"][..], true),
+        (["a", "ab"], &["Added"], false),
+        (["a", "ab"], &["Dropping"], false),
+        (["ab", "a"], &["Adding"], false),
+        (["ab", "cd"], &["Done", "Adding"], true),
+        (["ab", "cd"], &["Added", "Adding"], false),
+    ] {
+        let plan = plan_of(&[change]);
+        let mut stored = serde_json::to_value(Progress::new(&plan)).unwrap();
+        stored["stages"] = stages.into();
+        let progress = serde_json::from_value(stored).unwrap();
+
+        let schedule = Schedule::new(&plan, MoveLimits::default(), |_| 1).unwrap();
+        assert_eq!(schedule.ready(&progress).is_ok(), is_possible, "{change:?} at {stages:?}");
+    }
 }
