@@ -4,11 +4,11 @@ use core::time::Duration;
 
 use quorate_machine::Tag;
 use quorate_replication::{
-    Seen,
+    Clock, Seen,
     store::{Command, Copies, Event, Message, Refusal},
 };
 
-use crate::lab::{Envelope, KEYS, Lab, clock, get, got, has_keys, nobody, put, refusal};
+use crate::lab::{Envelope, Lab, clock, get, got, has_keys, nobody, put, refusal};
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -394,4 +394,45 @@ fn anti_entropy_probes_all_peers_while_a_command_waits() {
     lab.submit(1, put("key", Some("v"), Copies::All, &nobody()));
     lab.work(SECOND / 10);
     assert_eq!(lab.count(|envelope| envelope.from == 1 && !has_keys(envelope)), 2);
+}
+
+/// Submits writes of 1 MiB to node 1, and returns how many of them it admits.
+fn submit_large(lab: &mut Lab, writes: usize) -> usize {
+    let value = Some(vec![0; 1 << 20].into());
+    let before = lab.status(1).keys;
+    for nth in before..before + writes {
+        let key = nth.to_string().into();
+        lab.submit(1, Command::Put { key, value: value.clone(), copies: Copies::All, seen: nobody() });
+    }
+    lab.status(1).keys - before
+}
+
+/// The target is 1 s, or twice the lowest latency. That is 1.5 s after the first write, and 0 after the second.
+#[test]
+fn a_window_shrinks_to_what_is_acknowledged_within_its_target_and_at_most_doubles() {
+    let mut lab = Lab::with(2, |config| config.value_bytes_max = 1 << 20);
+    let origin = lab.status(1).origin.expect("it has started");
+    submit_large(&mut lab, 1);
+    lab.work(3 * SECOND / 2);
+    submit_large(&mut lab, 2);
+    lab.receive(2, 1, Message::Have { seen: clock(origin, 2) });
+
+    lab.work(2 * SECOND);
+    lab.receive(2, 1, Message::Have { seen: clock(origin, 3) });
+    assert_eq!(submit_large(&mut lab, 10), 2, "3 MiB have taken 2 s, so the window has 1.5 MiB");
+
+    lab.receive(2, 1, Message::Have { seen: clock(origin, 5) });
+    assert_eq!(lab.status(1).keys, 5 + 4, "the window grows only by the acknowledged 2 MiB");
+}
+
+#[test]
+fn after_a_timeout_any_message_rejects_the_held_writes() {
+    let mut lab = Lab::with(2, |config| config.value_bytes_max = 1 << 20);
+    submit_large(&mut lab, 4);
+    lab.work(2 * SECOND);
+    let held = lab.submit(1, put("key", Some("v"), Copies::All, &nobody()));
+
+    lab.work(SECOND);
+    lab.receive(2, 1, Message::Have { seen: Clock::default() });
+    assert_eq!(lab.outcome(held).as_ref().and_then(refusal), Some(Refusal::Busy));
 }

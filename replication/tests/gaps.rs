@@ -342,3 +342,13 @@ fn the_next_probe_reveals_a_lost_response_however_rare_anti_entropy_is() {
         assert_eq!(lab.status(2).keys, KEYS.len(), "{compare_every:?}");
     }
 }
+
+#[test]
+fn early_pushes_that_a_delta_has_covered_cause_no_record() {
+    let mut lab = Lab::new(2);
+    lab.flight = lab.put_unsent(1, "value").split_off(1);
+    lab.delay_disk(2, Duration::MAX);
+    lab.receive(2, 1, Message::Ask { seen: Clock::default(), after: None, round: 1 });
+    lab.deliver(has_keys);
+    assert_eq!(lab.unsynced(2).count(), 1);
+}

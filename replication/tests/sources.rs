@@ -4,11 +4,15 @@
 use core::time::Duration;
 
 use bytes::Bytes;
-use quorate_replication::store::{Command, Copies};
+use quorate_replication::{
+    NodeId, Origin,
+    store::{Command, Copies, Message},
+};
 use quorate_sim::overload::{Clients, Cluster, Scenario};
 
 use crate::{
-    lab::{Lab, asks_for_gap, get, nobody, put},
+    gaps::is_transfer_request,
+    lab::{Lab, asks_for_gap, clock, get, nobody, put},
     links::{QuorumsOf, wan},
 };
 
@@ -88,13 +92,32 @@ pub(crate) fn one_of_three_nodes_does_not_rely_on_one_peer() {
 
 #[test]
 pub(crate) fn the_rest_of_a_long_gap_is_requested_from_its_author() {
-    let mut lab = with_gap(5, 4, LONG_GAP);
-    assert_eq!(asked(&lab), [1]);
+    for has_other_transfer in [false, true] {
+        let mut lab = with_gap(5, 4, LONG_GAP);
+        assert_eq!(asked(&lab), [1]);
 
-    let request = lab.flight.remove(0);
-    lab.receive(request.from, request.to, request.message);
-    lab.deliver(|envelope| !asks_for_gap(envelope));
-    assert_eq!(asked(&lab), [4]);
+        let request = lab.flight.remove(0);
+        if has_other_transfer {
+            lab.put_unsent(3, "lost");
+            lab.restart(3);
+            lab.flight.retain(|envelope| envelope.to == 5);
+            lab.deliver(|envelope| !is_transfer_request(envelope));
+            assert!(is_transfer_request(&lab.flight.remove(0)));
+        }
+        lab.receive(request.from, request.to, request.message);
+        lab.deliver(|envelope| !asks_for_gap(envelope));
+        assert_eq!(asked(&lab), [4]);
+    }
+}
+
+#[test]
+fn a_long_gap_does_not_wait_for_an_author_that_has_reported_only_other_writes() {
+    let mut lab = Lab::new(5);
+    let writes_of = |node| clock(Origin { node: NodeId(node), life: 0 }, LONG_GAP as u64);
+    lab.submit(5, get("key", Copies::Majority, &nobody()));
+    lab.receive(4, 5, Message::Have { seen: writes_of(3) });
+    lab.receive(1, 5, Message::Have { seen: writes_of(4) });
+    assert_eq!(asked(&lab), [4, 1]);
 }
 
 #[test]
