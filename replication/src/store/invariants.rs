@@ -231,6 +231,7 @@ impl Store {
     pub(super) fn check_image(&self) {
         let keys = &self.disk.keys;
         assert_eq!(keys.len() + keys.free.len(), keys.entries.len(), "an entry is neither used nor free");
+        assert!(keys.dots.len() <= 4 * keys.versions + 64, "the index of dots is not pruned");
         assert_sum(keys.dots.len(), keys.dots.origins.iter().map(|(_, writes)| writes.len()));
         assert_sum(keys.versions, keys.entries.iter().map(|entry| entry.versions.len()));
         if keys.versions <= SMALL {
