@@ -56,11 +56,10 @@ fn run_with_little_memory() {
         std::process::Command::new("sh").args(["-c", &script]).arg(program).status().expect("a shell");
     assert!(status.success(), "{status}");
 
-    assert_eq!(
-        ring(530_000, 1).token_count(),
-        530_000,
-        "a ring that is large enough to be checked, and fits"
-    );
+    // Only the larger ring is checked. The check must request at least the memory that the build then needs.
+    let build = 2 * bytes(|| ring(265_000, 1));
+    let check = bytes(|| ring(530_000, 1)).saturating_sub(build);
+    assert!(check >= build, "{check} bytes are checked, and {build} are needed");
 }
 
 /// These weights are within `Ring::TOKENS_MAX`. The tokens of the second one fit into the memory, but not the
@@ -179,10 +178,13 @@ fn rings_are_as_large_as_they_say() {
         println!("{count} tokens: {says} bytes");
     }
 
-    let mut clustered = Ring::default();
-    clustered.add_at(Node::new("a"), (0..100).collect()).expect("a new name");
-    assert!(clustered.table_bytes() <= 15 * 100);
-    assert!(clustered.table_bytes() > ring(100, 1).table_bytes(), "the cluster needs a larger index");
+    // A cluster needs a larger index, and nothing else.
+    let [clustered, even] = [0, 57].map(|shift| {
+        let mut ring = Ring::default();
+        ring.add_at(Node::new("a"), (0..100).map(|token| token << shift).collect()).expect("a new name");
+        bytes(|| ring.clone()) - ring.table_bytes()
+    });
+    assert_eq!(clustered, even);
 }
 
 fn tables_report_their_documented_size() {

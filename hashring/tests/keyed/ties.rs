@@ -41,6 +41,7 @@ pub(crate) fn ties_are_broken_by_name() {
         for &hash in &hashes {
             let listed = preferences(&forwards, hash);
             assert_eq!(preferences(&backwards, hash), listed, "{hash:?} of {others}");
+            assert_eq!(forwards.locate(hash), forwards.nodes().find(&listed[0]), "{hash:?} of {others}");
             for [first, second] in TWINS {
                 let at = |name: &str| listed.iter().position(|listed| listed == name).unwrap();
                 assert_eq!(at(second), at(first) + 1, "{second} is behind {first}");

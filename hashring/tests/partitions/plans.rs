@@ -6,7 +6,7 @@ use std::{cmp::Ordering, sync::Arc};
 use quorate_hashring::{
     Elastic as _, Hashing, Hrw, KeyHash, ModN, Node, Nodes, Place, PlaceExt as _, Plan, RangeMap, Ring, Rule,
     SlotSpec, Slots, Spread, Weight,
-    plan::{Fingerprint, Fraction, HashSpan, KeySpan, PlanError, Progress, Region as _, moved_keys},
+    plan::{Fingerprint, Fraction, HashSpan, KeySpan, PlanError, Region as _, moved_keys},
 };
 use quorate_machine::Rng;
 use quorate_sim::depth;
@@ -84,7 +84,6 @@ pub(crate) fn plans_are_the_exact_difference() {
         );
 
         assert_eq!(plan.is_empty(), plan.changes().is_empty());
-        assert_eq!(Progress::new(&plan).is_empty(), plan.move_count() == 0);
 
         let zoned = round % 2 == 0 && copies > 0;
         let rule = Rule::copies(u16::try_from(copies.max(1)).unwrap_or(1)).strict(0);

@@ -115,6 +115,14 @@ pub(crate) fn no_table_with_as_many_replicas_is_nearer() {
     assert!(!depth::is_full() || has_chain, "no table needs a chain");
 }
 
+/// Only `c` lacks replicas, but it has all slots of `a` and `b`, which have one too many each.
+#[test]
+fn each_node_with_an_excess_starts_a_chain() {
+    let before = [[0, 2], [0, 2], [1, 2], [1, 2], [3, 4], [3, 4]].map(Vec::from);
+    let table = filled(spec(6, 2, None), &nodes(&[1, 1, 6, 2, 2], &[]), &before);
+    assert_eq!(loads(&table.rebalanced()), [1, 1, 6, 2, 2]);
+}
+
 /// Whether a cycle of moves between the nodes would keep their loads and save a move (Floyd and Warshall).
 fn has_saving_cycle(before: &[Vec<u32>], after: &[Vec<u32>], zones: &[&str]) -> bool {
     let mut costs = [[1_000_i64; 6]; 6];

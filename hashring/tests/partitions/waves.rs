@@ -213,6 +213,7 @@ fn the_least_number_of_waves_is_that_of_the_busiest_node_or_region() {
         let plan = plan_of(changes);
         let schedule = Schedule::new(&plan, MoveLimits::default(), |_| 1).unwrap();
         assert_eq!(schedule.waves_min(), waves, "{changes:?}");
+        assert_eq!(Progress::new(&plan).is_empty(), waves == 0);
     }
 }
 
