@@ -94,6 +94,10 @@ pub(crate) async fn fill(cluster: &mut Cluster) -> Result<(), Problem> {
     Ok(())
 }
 
+/// How long an engine can work after its turn. That work counts as its CPU time, and must not slow down the next
+/// engine. etcd commits to its database file every 100 ms.
+const DEFERRED_WORK: Duration = Duration::from_millis(250);
+
 /// Connects the clients to the servers in rotation, and lets them work for the length of a turn.
 pub(crate) async fn run(cluster: &Cluster, servers: &[SocketAddr], load: Load) -> Result<Outcome, Problem> {
     let mut clients = Vec::new();
@@ -113,7 +117,10 @@ pub(crate) async fn run(cluster: &Cluster, servers: &[SocketAddr], load: Load) -
     while let Some(result) = running.join_next().await {
         latencies.extend(result??);
     }
-    Ok(Outcome::new(latencies, load.work, start.elapsed(), cluster.cpu_time()? - cpu))
+    let elapsed = start.elapsed();
+
+    tokio::time::sleep(DEFERRED_WORK).await;
+    Ok(Outcome::new(latencies, load.work, elapsed, cluster.cpu_time()? - cpu))
 }
 
 /// Does the work until the end, with other keys each time, and returns the latencies.

@@ -42,18 +42,21 @@ impl Process {
         Err(format!("a server has ended ({status}):\n{last_lines}").into())
     }
 
+    /// Includes the children that have exited. Redis rewrites its log in one.
     pub(crate) fn cpu_time(&self) -> io::Result<CpuTime> {
         let text = fs::read_to_string(format!("/proc/{}/stat", self.child.id()))?;
         // The second field is the program's name in parentheses, which can contain spaces.
         let fields = text.rsplit(')').next().unwrap_or_default();
-        // `utime` and `stime` are the 12th and 13th field after the name.
+        // `utime`, `stime`, `cutime` and `cstime` are the 12th to 15th field after the name.
         let mut ticks = fields.split_whitespace().skip(11).map_while(|field| field.parse::<u32>().ok());
 
         let ticks_per_second =
             f64::from(u32::try_from(rustix::param::clock_ticks_per_second()).unwrap_or(100));
         let mut next =
             || Duration::from_secs_f64(f64::from(ticks.next().unwrap_or_default()) / ticks_per_second);
-        Ok(CpuTime { user: next(), kernel: next() })
+        let own = CpuTime { user: next(), kernel: next() };
+        let children = CpuTime { user: next(), kernel: next() };
+        Ok([own, children].into_iter().sum())
     }
 }
 

@@ -1,6 +1,7 @@
 //! Runs each workload with each engine, and prints the table.
 
 use core::time::Duration;
+use std::thread::sleep;
 
 use quorate_bench_store::file_system;
 
@@ -22,6 +23,10 @@ const GROUPS: [&[Load]; 2] = [
     ],
     &[LARGE],
 ];
+
+/// How long an engine can work after its round. That work counts as its CPU time, and must not slow down the next
+/// engine. The service syncs redb up to a second after a write.
+const DEFERRED_WORK: Duration = Duration::from_millis(1_200);
 
 struct Row {
     load: Load,
@@ -116,6 +121,7 @@ fn find(clusters: &mut [Cluster], engine: Engine) -> Result<&mut Cluster, Proble
 fn round(cluster: &mut Cluster, load: Load) -> Result<(Timing, Duration), Problem> {
     let before = cluster.cpu_time()?;
     let timing = cluster.write(load)?;
+    sleep(DEFERRED_WORK);
     Ok((timing, cluster.cpu_time()?.saturating_sub(before)))
 }
 
