@@ -73,7 +73,7 @@ impl Admission {
     /// Charges the message to its origin, and returns whether the origin is within its quota.
     fn charge_quota(&mut self, dot: Dot<Origin>, bytes: usize, node: &Broadcast) -> bool {
         let config = &node.config;
-        let quota = config.store_bytes_max / config.members_max.max(1);
+        let quota = config.quota_bytes();
         let is_known =
             self.deliverable.get(&dot.actor) > 0 || self.deliverable.len() < config.clock_len_max();
 

@@ -279,3 +279,38 @@ pub(crate) fn full_stores_accept_a_removal_and_then_empty() {
         assert_eq!(status.store_entries, 0);
     }
 }
+
+/// Concurrent first broadcasts make the clocks longer than `origins_max`, and so the messages larger than a member's
+/// share of the smallest legal store.
+#[test]
+fn full_stores_drain_if_the_clocks_exceed_the_limit_of_origins() {
+    let ids: Vec<_> = (1..=8).map(NodeId).collect();
+    let mut lab = Lab::<Broadcast>::new();
+    for id in &ids {
+        let limits =
+            Config { payload_bytes_max: 8, store_bytes_max: 2_112, ..Config::new(*id, 1, ids.clone()) };
+        lab.start(*id, Config { members_max: 8, origins_max: 1, ..limits }).unwrap();
+    }
+    let compact_for = |lab: &mut Lab<Broadcast>, seconds| {
+        for _ in 0..seconds {
+            for id in &ids {
+                let cut = lab.node(*id).unwrap().delivered().clone();
+                lab.submit(*id, Command::Compact { cut, state: "state".into() });
+            }
+            lab.run(SECOND);
+        }
+    };
+
+    for broadcasts in [1, 20] {
+        lab.lose(|_, _, _| true);
+        for id in ids.repeat(broadcasts) {
+            lab.submit(id, Command::Broadcast(vec![7; 8].into()));
+        }
+        lab.run(SECOND);
+        lab.lose(|from, to, _| (from.0 <= 4) != (to.0 <= 4));
+        compact_for(&mut lab, 3);
+        lab.lose(|_, _, _| false);
+        compact_for(&mut lab, 20);
+    }
+    assert!(ids.iter().all(|id| lab.node(*id).unwrap().status().store_entries == 0));
+}
