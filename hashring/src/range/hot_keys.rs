@@ -209,7 +209,7 @@ impl<K: Ord + Clone> HotKeys<K> {
         for (key, count, error) in counters {
             let index = self.counters.len();
             let is_duplicate = self.counter.insert(key.clone(), index).is_some();
-            if is_duplicate || count == 0 || error >= count || index >= self.capacity {
+            if is_duplicate || error >= count || index >= self.capacity {
                 return None;
             }
             sum = sum.saturating_add(count);
