@@ -29,11 +29,14 @@ pub(crate) fn node_among(builder: Builder, others: u64) -> Stepper<Gossip> {
     node
 }
 
+/// The messages that the node sends at this time, with their receivers.
+pub(crate) fn sent_to(node: &mut Stepper<Gossip>, millis: u64) -> Vec<(u64, Message)> {
+    let send = |effect| if let Effect::Send { to, message } = effect { Some((to.0, message)) } else { None };
+    core::iter::from_fn(|| node.poll(Time::ZERO + Duration::from_millis(millis))).filter_map(send).collect()
+}
+
 pub(crate) fn sent_at(node: &mut Stepper<Gossip>, millis: u64) -> Vec<Message> {
-    let effects = core::iter::from_fn(|| node.poll(Time::ZERO + Duration::from_millis(millis)));
-    effects
-        .filter_map(|effect| if let Effect::Send { message, .. } = effect { Some(message) } else { None })
-        .collect()
+    sent_to(node, millis).into_iter().map(|(_, message)| message).collect()
 }
 
 pub(crate) fn lan() -> Builder {

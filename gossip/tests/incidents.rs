@@ -1,15 +1,16 @@
 //! The rules for what happens to large and old groups: verdicts from behind a partition, returning members,
 //! steady writes, crashes during broadcasts, mass failures and broken links. Each is shown in a small group.
 
-use core::{hash::Hasher, time::Duration};
-use std::{collections::BTreeSet, hash::DefaultHasher};
+use core::time::Duration;
+use std::collections::BTreeSet;
 
 use quorate_gossip::{
-    Body, Builder, Claim, Command, Effect, Errand, Event, Gossip, Lab, Machine, Message, NodeId, Refusal,
-    Status, Stepper, Time, Why,
+    Body, Builder, Claim, Command, Effect, Errand, Event, Gossip, Lab, Message, NodeId, Refusal, Status,
+    Stepper, Time, Why,
 };
+use quorate_sim::harness::digest;
 
-use super::embedding::{claim, lab, lan, node_among, receive, sent_at};
+use super::embedding::{claim, lab, lan, node_among, receive, sent_at, sent_to};
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -34,12 +35,6 @@ fn receive_at(node: &mut Stepper<Gossip>, millis: u64, body: Body, claims: Vec<C
 fn receive_from(node: &mut Stepper<Gossip>, millis: u64, id: u64, body: Body) {
     let sum = node.machine().summary().sum;
     node.receive(at(millis), NodeId(id), Message { sender: up(id), sum, body, claims: Vec::new() });
-}
-
-/// The messages that the node sends at this time, with their receivers.
-fn sent_to(node: &mut Stepper<Gossip>, millis: u64) -> Vec<(u64, Message)> {
-    let send = |effect| if let Effect::Send { to, message } = effect { Some((to.0, message)) } else { None };
-    core::iter::from_fn(|| node.poll(at(millis))).filter_map(send).collect()
 }
 
 /// Delivers a message from node 2 with the node's own checksum.
@@ -760,12 +755,6 @@ fn a_member_that_lacks_the_first_broadcast_is_sent_only_those_up_to_64() {
     for now in [2_600, 3_200] {
         assert!(tells_at(&mut node, now).iter().map(|(_, errand)| errand.number).eq([65, 66]), "at {now} ms");
     }
-}
-
-fn digest(gossip: &Gossip) -> u64 {
-    let mut hasher = DefaultHasher::new();
-    gossip.digest(&mut hasher);
-    hasher.finish()
 }
 
 #[test]

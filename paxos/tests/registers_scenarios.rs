@@ -2,8 +2,8 @@
 #![allow(clippy::panic, reason = "the message says why the test failed")]
 #![allow(clippy::wildcard_enum_match_arm, reason = "tests ignore what they are not about")]
 
-use core::{hash::Hasher, time::Duration};
-use std::{collections::BTreeMap, hash::DefaultHasher};
+use core::time::Duration;
+use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use quorate_machine::{Durable, Machine, NodeId, Tag, Time};
@@ -15,6 +15,7 @@ use quorate_paxos::{
     synod::{Ballot, Vote},
 };
 use quorate_quorum::{QuorumError, Voters};
+use quorate_sim::harness;
 
 /// A cluster whose messages arrive only when a test says so.
 struct Lab {
@@ -876,9 +877,7 @@ pub(crate) fn the_digest_covers_running_commands_and_owed_responses() {
         lab.send(2, 1, Body::Request(Request::Prepare { ballot: ballot(5, 2) }));
         lab.send(asker, 1, Body::Request(Request::Read { incarnation: 1, sequence: 1 }));
 
-        let mut hasher = DefaultHasher::new();
-        lab.net.node(NodeId(1)).expect("a running node").digest(&mut hasher);
-        hasher.finish()
+        harness::digest(lab.net.node(NodeId(1)).expect("a running node"))
     };
     assert_ne!(digest("x", 2), digest("y", 2));
     assert_ne!(digest("x", 2), digest("x", 3));

@@ -1,18 +1,14 @@
 //! The commands and events that `RaftNode` adds to those of `Raft`.
 #![allow(clippy::panic, clippy::unwrap_used, reason = "a test fails by panicking")]
 
-use std::{
-    cell::Cell,
-    hash::{DefaultHasher, Hasher},
-    rc::Rc,
-    time::Duration,
-};
+use std::{cell::Cell, rc::Rc, time::Duration};
 
 use quorate_raft::{
     Body, Bytes, Effect, Image, Index, Lab, Members, MembersError, NodeId, QuorumError, Refusal, Role,
     Stepper, Tag, Time,
     node::{Builder, Change, Command, Event, RaftNode},
 };
+use quorate_sim::harness::digest;
 
 pub(crate) const SECOND: Duration = Duration::from_secs(1);
 pub(crate) const MILLI: Duration = Duration::from_millis(1);
@@ -428,9 +424,7 @@ fn nodes_with_different_logs_have_different_digests() {
         let mut lab = cluster(|builder| builder);
         outcome(&mut lab, A, Command::Propose(data.into()));
 
-        let mut hasher = DefaultHasher::new();
-        quorate_machine::Machine::digest(node(&lab, A), &mut hasher);
-        hasher.finish()
+        digest(node(&lab, A))
     });
     assert_ne!(first, second);
 }

@@ -1,13 +1,12 @@
 //! A model checker skips a state whose digest it has seen.
 
-use core::{hash::Hasher, time::Duration};
-use std::hash::DefaultHasher;
+use core::time::Duration;
 
-use quorate_machine::Machine;
 use quorate_replication::{
     Clock,
     store::{Copies, Message},
 };
+use quorate_sim::harness::digest;
 
 use crate::lab::{KEYS, Lab, clock, get, has_keys, nobody, put};
 
@@ -16,10 +15,7 @@ fn digest_after(steps: impl Fn(&mut Lab)) -> u64 {
     let mut lab = Lab::with(2, |config| config.message_bytes_max = 100);
     lab.put_unsent(1, "value");
     steps(&mut lab);
-
-    let mut hasher = DefaultHasher::new();
-    lab.store(1).digest(&mut hasher);
-    hasher.finish()
+    digest(lab.store(1))
 }
 
 /// Node 1 begins a sync that never ends, and then gets an acknowledgement for each of these numbers of writes.

@@ -9,7 +9,7 @@ use quorate_replication::{
     store::{Command, Config, Copies, Image, Message, Record, RecordError, RecoverError, Refusal, Store},
 };
 
-use crate::lab::{Envelope, KEYS, Lab, asks_for_next_part, get, got, nobody, put, refusal, stored};
+use crate::lab::{Envelope, Lab, asks_for_next_part, get, got, nobody, put, refusal, stored};
 
 #[test]
 pub(crate) fn a_node_that_lost_its_disk_gets_everything_and_a_new_origin() {
@@ -78,9 +78,7 @@ pub(crate) fn a_node_that_lost_its_disk_vouches_for_no_read_until_all_have_answe
 #[test]
 pub(crate) fn a_chunk_of_a_response_is_no_response() {
     let mut lab = Lab::with(2, |config| config.message_bytes_max = 1);
-    for key in KEYS {
-        lab.put(1, key, "value", &nobody());
-    }
+    lab.put_all(1, "value");
     lab.meet(&[1, 2]);
     lab.wipe(2);
     lab.deliver(|envelope| !asks_for_next_part(envelope));

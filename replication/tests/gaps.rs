@@ -34,9 +34,7 @@ fn write_large(lab: &mut Lab, count: usize) {
 #[test]
 pub(crate) fn only_the_lost_pushes_are_sent_again_all_in_one_round_trip() {
     let mut lab = Lab::new(2);
-    for key in KEYS {
-        lab.put(1, key, "value", &nobody());
-    }
+    lab.put_all(1, "value");
     for lost in [7, 4, 1] {
         lab.flight.remove(lost);
     }
@@ -118,7 +116,7 @@ pub(crate) fn a_response_that_is_only_queued_is_not_requested_again() {
         lab.deliver(|envelope| envelope.to == 1);
         lab.work(INTERVAL);
     }
-    assert_eq!(lab.flight.iter().filter(|envelope| has_keys(envelope)).count(), 1);
+    assert_eq!(lab.count(has_keys), 1);
 }
 
 #[test]

@@ -147,11 +147,16 @@ impl Lab {
         self.flight.iter().filter(|envelope| matches(envelope)).count()
     }
 
-    /// Writes all [`KEYS`] on one node. Returns the messages in flight, which are not delivered.
-    pub(crate) fn put_unsent(&mut self, id: u64, value: &'static str) -> Vec<Envelope> {
+    /// Writes all [`KEYS`] on one node, without delivering any message.
+    pub(crate) fn put_all(&mut self, id: u64, value: &'static str) {
         for key in KEYS {
             self.put(id, key, value, &nobody());
         }
+    }
+
+    /// Writes all [`KEYS`] on one node. Returns the messages in flight, which are not delivered.
+    pub(crate) fn put_unsent(&mut self, id: u64, value: &'static str) -> Vec<Envelope> {
+        self.put_all(id, value);
         self.flight.split_off(0)
     }
 

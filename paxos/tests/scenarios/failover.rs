@@ -1,13 +1,13 @@
 //! Elections and restarts keep the cluster responsive.
 
 use core::time::Duration;
-use std::hash::{DefaultHasher, Hasher};
 
-use quorate_machine::{Durable, Machine, NodeId};
+use quorate_machine::{Durable, NodeId};
 use quorate_paxos::{
     log::{Body, Command, Config, Event, Index, Log, Message, Role},
     synod::Ballot,
 };
+use quorate_sim::harness::digest;
 
 use super::{
     lab::{ELECTION, Lab, id, others, voters},
@@ -249,10 +249,4 @@ pub fn the_duplicate_of_a_response_to_a_forwarded_batch_changes_nothing() {
         assert_eq!(digest(lab.log(follower)), before, "epoch {epoch}");
         assert_eq!(lab.net.lost(), [], "epoch {epoch}");
     }
-}
-
-pub(super) fn digest(log: &Log) -> u64 {
-    let mut hasher = DefaultHasher::new();
-    log.digest(&mut hasher);
-    hasher.finish()
 }

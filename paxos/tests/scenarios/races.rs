@@ -12,9 +12,9 @@ use quorate_paxos::{
     },
     synod::Ballot,
 };
+use quorate_sim::harness::digest;
 
 use super::{
-    failover::digest,
     lab::{ELECTION, Lab, id, others, voters},
     outcome,
 };
@@ -219,7 +219,7 @@ pub fn a_node_confirms_no_committed_entry_that_is_not_on_its_disk() {
     lab.allow(|_, _, _| false);
 
     for is_durable in [false, true] {
-        receive(&mut lab, 3, ballot(5, 2), 1, Body::Fetch { after: Index(1), held: None });
+        receive(&mut lab, 3, ballot(5, 2), 1, fetch(1));
         let sent = lab.net.lost();
         assert_eq!(
             sent.iter().any(|(_, _, message)| matches!(message.body, Body::Fetched { .. })),
@@ -277,7 +277,7 @@ pub fn a_transfer_that_has_waited_for_its_snapshot_needs_no_second_request() {
     lab.allow(|_, _, _| false);
     lab.net.delay_disk(id(1), ELECTION / 10);
     lab.compact(id(1), vec!["a".into()]);
-    receive(&mut lab, 3, leader, 0, Body::Fetch { after: Index::ZERO, held: None });
+    receive(&mut lab, 3, leader, 0, fetch(0));
     lab.pass(ELECTION / 2);
     assert!(lab.net.lost().iter().any(|(_, _, message)| matches!(message.body, Body::Part { .. })));
 }
@@ -295,7 +295,7 @@ pub fn a_transfer_that_has_waited_for_its_snapshot_also_waits_for_the_epoch() {
     lab.allow(|_, _, _| false);
     lab.net.delay_disk(id(1), ELECTION / 10);
     lab.compact(id(1), vec!["a".into()]);
-    receive(&mut lab, 3, leader, 0, Body::Fetch { after: Index::ZERO, held: None });
+    receive(&mut lab, 3, leader, 0, fetch(0));
     lab.pass(ELECTION / 20);
     receive(&mut lab, 2, leader, 2, Body::Commit);
     lab.pass(ELECTION / 20);

@@ -1,5 +1,5 @@
-//! Child processes, `main` functions, round trips, narrow links and random choices for quorate's own tests. This
-//! is not part of the API.
+//! Child processes, `main` functions, round trips, narrow links, digests and random choices for quorate's own
+//! tests. This is not part of the API.
 //!
 //! It adds no dependency, so users of this crate build nothing more for it.
 #![expect(
@@ -37,7 +37,9 @@ pub use self::{
     random::{pick, shuffle},
     runner::{Test, filter, test},
 };
-pub use crate::{__encode_with_postcard as encode_with_postcard, __run_tests as run_tests};
+pub use crate::{
+    __encode_with_postcard as encode_with_postcard, __run_tests as run_tests, laws::harness::digest,
+};
 
 /// The limit of each wait. Only a failing test reaches it.
 pub const TIMEOUT: Duration = Duration::from_secs(180);

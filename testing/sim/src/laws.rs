@@ -44,7 +44,7 @@ mod claims;
 mod draw;
 mod durability;
 mod golden;
-mod harness;
+pub(crate) mod harness;
 mod limits;
 mod names;
 mod prove;

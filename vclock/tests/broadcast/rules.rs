@@ -1,13 +1,10 @@
 //! Single rules of the broadcast state machine: what it rejects, returns and ignores.
 
-use std::{
-    hash::{DefaultHasher, Hasher},
-    sync::Arc,
-    time::Duration,
-};
+use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use quorate_machine::{Durable, Effect, Input, Machine, NodeId, OutboxOf, Tag, Time};
+use quorate_sim::harness::digest;
 use quorate_vclock::{
     Dot, DotRange, VClock,
     broadcast::{
@@ -387,26 +384,20 @@ fn foreign_and_contradictory_journals_are_rejected() {
     assert_eq!(unborn.err(), Some(RecoverError::Config(ConfigError::Unborn)));
 }
 
-fn state(rig: &Rig) -> u64 {
-    let mut hasher = DefaultHasher::new();
-    rig.node.digest(&mut hasher);
-    hasher.finish()
-}
-
 #[test]
 fn a_new_message_changes_the_hash_of_the_state() {
     let mut rig = Rig::new(|_| ());
-    let before = state(&rig);
+    let before = digest(&rig.node);
     rig.hear(heard(1, &[], "first"));
-    assert_ne!(state(&rig), before);
+    assert_ne!(digest(&rig.node), before);
 }
 
 /// Receives the digest twice. The duplicate must not change the node's state.
 fn assert_duplicate_changes_nothing(rig: &mut Rig, delivered: &[(Origin, u64)]) {
     rig.receive_digest(delivered);
-    let before = state(rig);
+    let before = digest(&rig.node);
     assert_eq!(rig.receive_digest(delivered), []);
-    assert_eq!(state(rig), before, "the duplicate has changed the state");
+    assert_eq!(digest(&rig.node), before, "the duplicate has changed the state");
 }
 
 /// The messages of an impostor enter the send window in the order of their arrival.
