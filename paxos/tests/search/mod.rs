@@ -10,8 +10,6 @@
 mod capacity;
 mod cluster;
 mod coverage;
-#[path = "../../../testing/subjects/src/paxos/log/durability.rs"]
-mod durability;
 mod network;
 mod node;
 mod oracle;

@@ -3,6 +3,7 @@
 
 // The clusters and scenarios below use the crate with the mutants instead of the original.
 extern crate quorate_raft_mutants as quorate_raft;
+extern crate quorate_subjects_mutants as quorate_subjects;
 
 #[path = "../../../testing/mutants/hunt.rs"]
 mod hunt;
@@ -52,7 +53,7 @@ use quorate_raft::{
     mutants::{self, plant},
 };
 use quorate_sim::{Plan, explore::explore, hunt::Seeded, laws, run, shrink};
-use quorate_subjects_mutants::{
+use quorate_subjects::{
     endurance,
     raft::{Cluster, lost_disks, members, plans},
 };

@@ -27,6 +27,8 @@ use quorate_quorum::Voters;
 use quorate_sim::{Invariant, Plan, View};
 
 use self::cluster::{Protocol, adaptive::Stage};
+#[doc(hidden)]
+pub use self::durability::is_durable;
 pub use self::{cluster::Service, methods::seed_with_methods};
 pub use crate::plans::{self, DISK_TIMEOUT, ELECTION_TIMEOUT, HEARTBEAT};
 

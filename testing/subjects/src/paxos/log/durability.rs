@@ -3,8 +3,6 @@
 //! In every header, the commit index is on the disks of a quorum, as the specification checks. The ballot and the
 //! epoch may not be on disk. Unless a rule here says otherwise, they only make the receiver step down, catch up or
 //! ignore the message.
-//!
-//! The hostile search in `paxos/tests/search` includes this file too, so it must use nothing else of this crate.
 
 use quorate_paxos::log::{Body, Image, Index, Log, LogId, Message};
 
@@ -14,7 +12,7 @@ const MISSING_RANGE: u64 = u64::MAX - 1;
 
 /// Whether a node with this disk may send the message. It has started in `first_epoch`.
 #[expect(clippy::match_same_arms, reason = "each kind has its own reason")]
-pub(super) fn is_durable(message: &Message, log: &Log, image: &Image, first_epoch: Index) -> bool {
+pub fn is_durable(message: &Message, log: &Log, image: &Image, first_epoch: Index) -> bool {
     let has_promise = image.promised >= message.ballot;
     let has_epoch = image.committed.max(first_epoch) >= message.epoch;
     match &message.body {
