@@ -1,8 +1,10 @@
-//! Membership changes (thesis §4) and leadership transfers (thesis §3.10). These tests also run with mutants.
+//! Membership changes (Raft §6, thesis §4). These tests also run with mutants.
 
 use quorate_machine::Tag;
 use quorate_quorum::Voters;
-use quorate_raft::{Body, Event, Index, Message, Refusal, Role};
+use quorate_raft::{
+    Body, Command, Config, Durable, Event, Image, Index, Message, Raft, Refusal, Role, Snapshot, Time,
+};
 
 use crate::lab::{ELECTION, HEARTBEAT, Lab, Packet, carries_entries, id};
 
@@ -102,30 +104,6 @@ pub(crate) fn a_change_waits_for_a_majority() {
     lab.heal();
     lab.run_heartbeats(id(1), 4);
     assert_eq!(lab.voters(id(1)), [1, 2]);
-}
-
-/// Thesis §3.10: the leader steps down, and another member leads before any election timeout has passed.
-#[test]
-pub(crate) fn leadership_moves_without_a_timeout() {
-    let mut lab = led(5, 5);
-    lab.hand_over(id(1));
-    let write = lab.propose(id(1), "during");
-    lab.run();
-    let leaders: Vec<_> = lab.ids().into_iter().filter(|id| lab.role(*id) == Role::Leader).collect();
-    assert!(matches!(leaders[..], [next] if next != id(1)));
-    assert!(is_done(&lab, write));
-}
-
-/// A successor has the whole log. n2 lacks the last entry, so n3 is invited.
-#[test]
-pub(crate) fn the_successor_has_the_whole_log() {
-    let mut lab = led(3, 3);
-    lab.lose(|packet| packet.to == id(2) && matches!(packet.message.body, Body::Append { .. }));
-    lab.propose(id(1), "new");
-    lab.run();
-    lab.hand_over(id(1));
-    lab.run();
-    assert_eq!(lab.role(id(3)), Role::Leader);
 }
 
 /// Thesis §4.2.2: a leader that removes itself leads until that is committed, and then another member leads
@@ -291,42 +269,6 @@ pub(crate) fn a_late_response_deposes_no_node() {
     lab.run_heartbeats(id(1), 2);
     assert_eq!(lab.role(id(1)), Role::Leader);
     assert_eq!(lab.status(id(1)).term, term);
-}
-
-/// Thesis §3.10: no follower is ready to succeed the leader for a moment, and a client of one proposes
-/// something.
-#[test]
-pub(crate) fn proposals_of_followers_wait_for_the_successor() {
-    let mut lab = led(3, 3);
-    lab.lose(|packet| matches!(packet.message.body, Body::Appended { .. }));
-    lab.propose(id(1), "before");
-    lab.run();
-    lab.hand_over(id(1));
-    let during = [id(2), id(3)].map(|node| lab.propose(node, "during"));
-    lab.run();
-    lab.heal();
-    lab.run_heartbeats(id(1), 2);
-    assert_ne!(lab.role(id(1)), Role::Leader);
-    assert!(during.into_iter().all(|write| is_done(&lab, write)));
-}
-
-/// The leader gets two transfer commands, and a client of a follower proposes something in between.
-#[test]
-pub(crate) fn transferring_leadership_twice_loses_no_proposal() {
-    let mut lab = led(3, 3);
-    lab.lose(|packet| matches!(packet.message.body, Body::Appended { .. }));
-    lab.propose(id(1), "before");
-    lab.run();
-    lab.hand_over(id(1));
-    let during = lab.propose(id(2), "during");
-    lab.run();
-    lab.hand_over(id(1));
-    lab.heal();
-    lab.lose(|packet| packet.from == id(2) && matches!(packet.message.body, Body::Forward { .. }));
-    lab.run_heartbeats(id(1), 2);
-    lab.heal();
-    lab.run();
-    assert!(!matches!(lab.outcome(during), Some(Event::Unknown { .. })));
 }
 
 /// n3 runs an older version and gets no entries while it is being removed. n2 is down, so n1 could commit
@@ -568,41 +510,6 @@ pub(crate) fn a_plain_node_follows_members_that_arrive_later() {
     assert_eq!(lab.voters(id(3)), [1, 2, 3, 4]);
 }
 
-/// The successor has just failed. The leader remains, and appends the waiting proposals.
-#[test]
-pub(crate) fn a_failed_transfer_commits_waiting_proposals() {
-    let mut lab = led(3, 3);
-    lab.run_heartbeats(id(1), 80); // until no follower has clients
-    lab.isolate(id(3));
-    lab.run_heartbeats(id(1), 3);
-    lab.hand_over_to(id(1), id(3));
-    let write = lab.propose(id(1), "waits");
-    lab.run_heartbeats(id(1), 10);
-    assert!(is_done(&lab, write));
-}
-
-/// Proposals of the successor, another voter and a learner are in flight when the leader steps down.
-#[test]
-pub(crate) fn proposals_in_flight_survive_a_transfer() {
-    let mut lab = led(4, 3);
-    lab.change(id(1), |members| members.add_learner(id(4), ""));
-    lab.run_heartbeats(id(1), 4);
-    let earlier = lab.propose(id(2), "earlier");
-    lab.run();
-    let writes = [id(2), id(3), id(4)].map(|node| {
-        let write = lab.propose(node, "in flight");
-        lab.flush(node);
-        write
-    });
-    lab.hand_over_to(id(1), id(2));
-    lab.flush(id(1));
-    lab.run();
-    lab.run_heartbeats(id(2), 2);
-    assert!(is_done(&lab, earlier));
-    assert!(writes.into_iter().all(|write| is_done(&lab, write)));
-    assert_eq!(lab.applied(id(1)).len(), 4);
-}
-
 /// n2 has the entry that adds it, but misses a later one while the change waits for n3.
 #[test]
 fn a_joining_node_gets_no_vote_while_it_lags_by_more_than_two_election_timeouts() {
@@ -620,4 +527,114 @@ fn a_joining_node_gets_no_vote_while_it_lags_by_more_than_two_election_timeouts(
         lab.run_heartbeats(id(1), 3);
         assert_eq!(lab.voters(id(1)), voters);
     }
+}
+
+/// An application stores the image in a database of its own, and rebuilds the snapshot from its chunks.
+#[test]
+fn a_rebuilt_snapshot_keeps_the_members() {
+    let mut lab = Lab::changing(2, 1);
+    lab.elect(id(1));
+    lab.change(id(1), |members| members.add(id(2), ""));
+    lab.run_heartbeats(id(1), 6);
+    lab.compact(id(1), &["the state"]);
+    lab.run();
+    let stored = lab.disk(id(1));
+    let snapshot = stored.snapshot.as_ref().expect("a snapshot");
+    assert_eq!(&Snapshot::new(snapshot.last, snapshot.raw_parts().to_vec()), snapshot);
+
+    // Without them, the entries that are kept for followers still have the members.
+    let image =
+        Image { snapshot: Some(Snapshot::new(snapshot.last, snapshot.parts().to_vec())), ..stored.clone() };
+    let config = Config::new(id(1), Voters::majority([id(1)]).expect("one voter"));
+    let raft = Raft::recover(config, image, 0, Time::ZERO).expect("a valid image");
+    assert_eq!(raft.members(), lab.raft(id(1)).members());
+}
+
+/// The configured voters may be a joint configuration. Then both sides decide, permanently.
+#[test]
+fn joint_voters_that_are_fixed_stay() {
+    let sides = [[1, 2, 3], [3, 4, 5]].map(|side| side.map(id));
+    let voters = Voters::joint(sides[0], sides[1]).expect("distinct ids");
+    let mut lab = Lab::with(&[&[][..]; 5], |config| config.voters = voters.clone());
+    lab.elect(id(1));
+    lab.run_heartbeats(id(1), 3);
+    let write = lab.propose(id(1), "a");
+    lab.run();
+    assert!(matches!(lab.outcome(write), Some(Event::Proposed { .. })));
+    assert_eq!(*lab.raft(id(1)).members().voters(), voters);
+}
+
+/// A follower does not send what no leader could take.
+#[test]
+fn members_with_long_addresses_are_rejected_immediately() {
+    let mut lab = Lab::changing_with(3, 3, |config| config.proposal_bytes_max = 100);
+    lab.elect(id(1));
+    lab.run_heartbeats(id(1), 2);
+    for node in [1, 2] {
+        let change = lab.change(id(node), |members| members.add(id(4), "x".repeat(100)));
+        let outcome = lab.outcome(change);
+        assert!(
+            matches!(outcome, Some(Event::Refused { refusal: Refusal::TooLarge { .. }, .. })),
+            "{outcome:?}"
+        );
+    }
+}
+
+/// Two of five have never been up. No node runs an older version, so each can be removed.
+#[test]
+fn lost_members_can_be_removed_one_by_one() {
+    let mut lab = Lab::changing(5, 5);
+    lab.all_follow_changes();
+    lab.crash(id(4), 0);
+    lab.crash(id(5), 0);
+    lab.elect(id(1));
+    for lost in [4, 5] {
+        let removal = lab.change(id(1), |members| members.remove(id(lost)));
+        lab.run();
+        lab.run_heartbeats(id(1), 3);
+        assert!(matches!(lab.outcome(removal), Some(Event::Proposed { .. })), "{:?}", lab.outcome(removal));
+    }
+    assert_eq!(lab.voters(id(1)), [1, 2, 3]);
+}
+
+/// All three members are replaced in one change, while the log is compacted. The new ones get the snapshot,
+/// with the members in it.
+#[test]
+fn all_members_can_be_replaced_in_one_change() {
+    let mut lab = led(6, 3);
+    lab.propose(id(1), "old");
+    lab.run();
+    let replace = |members: quorate_raft::Members| {
+        let members = members.add(id(4), "four")?.add(id(5), "five")?.add(id(6), "six")?;
+        members.remove(id(1))?.remove(id(2))?.remove(id(3))
+    };
+    let change = lab.change(id(2), replace); // any node forwards it
+    lab.run();
+    lab.run_heartbeats(id(1), 3);
+    assert!(matches!(lab.outcome(change), Some(Event::Proposed { .. })), "{:?}", lab.outcome(change));
+    let leader = [4, 5, 6].map(id).into_iter().find(|id| lab.role(*id) == Role::Leader).expect("a leader");
+    assert_eq!(lab.voters(leader), [4, 5, 6]);
+    assert_eq!(lab.raft(leader).members().addresses()[&id(5)], "five");
+
+    lab.propose(leader, "new");
+    lab.run();
+    assert_eq!(lab.applied(leader), ["old", "new"]);
+    lab.compact(leader, &["state"]);
+    lab.run();
+    lab.crash(leader, usize::MAX);
+    lab.restart(leader);
+    assert_eq!(lab.voters(leader), [4, 5, 6], "the snapshot has the members");
+}
+
+/// A proposal that looks like a membership entry would change the membership unnoticed.
+#[test]
+fn proposals_cannot_pose_as_members() {
+    let mut lab = Lab::changing(1, 1);
+    lab.elect(id(1));
+    lab.change(id(1), |members| members.add(id(2), "new"));
+    lab.run();
+    let entry = lab.raft(id(1)).entries().last().expect("the change").1.clone();
+    let quorate_raft::Payload::Data(bytes) = entry.payload else { panic!("members are data") };
+    let tag = lab.submit(id(1), Command::Propose(bytes));
+    assert!(matches!(lab.outcome(tag), Some(Event::Refused { refusal: Refusal::Reserved, .. })));
 }

@@ -13,7 +13,6 @@ mod joining;
 mod lab;
 mod leases;
 mod long_replay;
-mod members;
 mod ranges;
 mod reads;
 mod reasons;

@@ -1,10 +1,12 @@
-//! Thesis §3.10: leadership transfers in which the leader stops immediately, and messages overtake each other.
-//! These tests also run with mutants.
+//! Thesis §3.10: leadership transfers, including those in which the leader stops immediately and messages
+//! overtake each other. These tests also run with mutants.
 
-use quorate_raft::{Body, Event, Index, Refusal, Role};
+use std::{cell::Cell, rc::Rc};
+
+use quorate_raft::{Body, Event, Index, Message, Refusal, Role};
 
 use crate::{
-    changes,
+    changes::{self, is_done},
     lab::{ELECTION, HEARTBEAT, Lab, Packet, at, id, is_append},
     restored::receive,
 };
@@ -166,4 +168,177 @@ fn a_leader_that_becomes_the_only_learner_steps_down() {
     lab.change(id(1), |members| members.add_learner(id(1), "n1"));
     lab.run();
     assert_eq!((lab.role(id(1)), lab.voters(id(1))), (Role::Follower, vec![2, 3]));
+}
+
+/// Thesis §3.10: the leader steps down, and another member leads before any election timeout has passed.
+#[test]
+pub(crate) fn leadership_moves_without_a_timeout() {
+    let mut lab = changes::led(5, 5);
+    lab.hand_over(id(1));
+    let write = lab.propose(id(1), "during");
+    lab.run();
+    let leaders: Vec<_> = lab.ids().into_iter().filter(|id| lab.role(*id) == Role::Leader).collect();
+    assert!(matches!(leaders[..], [next] if next != id(1)));
+    assert!(is_done(&lab, write));
+}
+
+/// A successor has the whole log. n2 lacks the last entry, so n3 is invited.
+#[test]
+pub(crate) fn the_successor_has_the_whole_log() {
+    let mut lab = changes::led(3, 3);
+    lab.lose(|packet| packet.to == id(2) && matches!(packet.message.body, Body::Append { .. }));
+    lab.propose(id(1), "new");
+    lab.run();
+    lab.hand_over(id(1));
+    lab.run();
+    assert_eq!(lab.role(id(3)), Role::Leader);
+}
+
+/// Thesis §3.10: no follower is ready to succeed the leader for a moment, and a client of one proposes
+/// something.
+#[test]
+pub(crate) fn proposals_of_followers_wait_for_the_successor() {
+    let mut lab = changes::led(3, 3);
+    lab.lose(|packet| matches!(packet.message.body, Body::Appended { .. }));
+    lab.propose(id(1), "before");
+    lab.run();
+    lab.hand_over(id(1));
+    let during = [id(2), id(3)].map(|node| lab.propose(node, "during"));
+    lab.run();
+    lab.heal();
+    lab.run_heartbeats(id(1), 2);
+    assert_ne!(lab.role(id(1)), Role::Leader);
+    assert!(during.into_iter().all(|write| is_done(&lab, write)));
+}
+
+/// The leader gets two transfer commands, and a client of a follower proposes something in between.
+#[test]
+pub(crate) fn transferring_leadership_twice_loses_no_proposal() {
+    let mut lab = changes::led(3, 3);
+    lab.lose(|packet| matches!(packet.message.body, Body::Appended { .. }));
+    lab.propose(id(1), "before");
+    lab.run();
+    lab.hand_over(id(1));
+    let during = lab.propose(id(2), "during");
+    lab.run();
+    lab.hand_over(id(1));
+    lab.heal();
+    lab.lose(|packet| packet.from == id(2) && matches!(packet.message.body, Body::Forward { .. }));
+    lab.run_heartbeats(id(1), 2);
+    lab.heal();
+    lab.run();
+    assert!(!matches!(lab.outcome(during), Some(Event::Unknown { .. })));
+}
+
+/// The successor has just failed. The leader remains, and appends the waiting proposals.
+#[test]
+pub(crate) fn a_failed_transfer_commits_waiting_proposals() {
+    let mut lab = changes::led(3, 3);
+    lab.run_heartbeats(id(1), 80); // until no follower has clients
+    lab.isolate(id(3));
+    lab.run_heartbeats(id(1), 3);
+    lab.hand_over_to(id(1), id(3));
+    let write = lab.propose(id(1), "waits");
+    lab.run_heartbeats(id(1), 10);
+    assert!(is_done(&lab, write));
+}
+
+/// Proposals of the successor, another voter and a learner are in flight when the leader steps down.
+#[test]
+pub(crate) fn proposals_in_flight_survive_a_transfer() {
+    let mut lab = changes::led(4, 3);
+    lab.change(id(1), |members| members.add_learner(id(4), ""));
+    lab.run_heartbeats(id(1), 4);
+    let earlier = lab.propose(id(2), "earlier");
+    lab.run();
+    let writes = [id(2), id(3), id(4)].map(|node| {
+        let write = lab.propose(node, "in flight");
+        lab.flush(node);
+        write
+    });
+    lab.hand_over_to(id(1), id(2));
+    lab.flush(id(1));
+    lab.run();
+    lab.run_heartbeats(id(2), 2);
+    assert!(is_done(&lab, earlier));
+    assert!(writes.into_iter().all(|write| is_done(&lab, write)));
+    assert_eq!(lab.applied(id(1)).len(), 4);
+}
+
+/// n3 has restarted and knows no leader, and the faulty n2 reports that it has stepped down.
+#[test]
+fn only_the_sender_of_a_notice_has_stepped_down() {
+    let mut lab = Lab::new(3);
+    lab.elect(id(1));
+    lab.restart_with(id(3), |_| {});
+    let message = Message { term: lab.status(id(1)).term, body: Body::Commit { committed: Index::ZERO } };
+    lab.deliver(Packet { from: id(2), to: id(3), message });
+    lab.run_heartbeats(id(1), 1);
+    assert_eq!(lab.status(id(3)).leader, Some(id(1)));
+}
+
+/// The successor is the only voter. It is woken late, while it waits for its disk.
+#[test]
+fn the_deadline_of_a_lone_successor_advances() {
+    let mut lab = changes::led(2, 2);
+    lab.change(id(1), |members| members.remove(id(1)));
+    while lab.role(id(2)) != Role::Candidate {
+        let packet = lab.next().expect("the transfer continues");
+        lab.deliver(packet);
+    }
+    lab.hold_disk(id(2), true);
+    lab.run();
+    let before = lab.deadline(id(2));
+    lab.wait(id(2), ELECTION * 2);
+    assert!(lab.deadline(id(2)) > before);
+}
+
+/// A faulty follower keeps sending new batches during a leadership transfer. The leader remembers only some.
+#[test]
+fn a_leader_that_transfers_leadership_remembers_few_batches() {
+    let mut lab = Lab::with(&[&[][..]; 3], |config| config.outstanding_max = 4);
+    lab.elect(id(1));
+    lab.lose(|packet| matches!(packet.message.body, Body::Appended { .. }));
+    lab.propose(id(1), "before");
+    lab.run();
+    lab.hand_over(id(1));
+    let term = lab.status(id(1)).term;
+    for sequence in 1..50 {
+        let body = Body::Forward { incarnation: 1, sequence, payloads: vec!["x".into()].into() };
+        lab.deliver(Packet { from: id(2), to: id(1), message: Message { term, body } });
+    }
+    lab.lose(|_| false);
+    let given_back = Rc::new(Cell::new(0));
+    let count = Rc::clone(&given_back);
+    lab.lose(move |packet| {
+        let answers = matches!(packet.message.body, Body::Forwarded { first: Some(_), .. });
+        count.set(count.get() + u32::from(answers));
+        false
+    });
+    lab.run_heartbeats(id(1), 2);
+    assert_eq!(given_back.get(), 4 + 2, "and one notice per follower about all later batches");
+}
+
+/// Otherwise proposals would wait for a successor that does not exist.
+#[test]
+fn a_single_member_goes_on_leading() {
+    let mut lab = Lab::changing(1, 1);
+    lab.elect(id(1));
+    lab.hand_over(id(1));
+    let write = lab.propose(id(1), "on");
+    lab.run();
+    assert!(matches!(lab.outcome(write), Some(Event::Proposed { .. })));
+}
+
+/// Naming the leader itself, or a node that is not a voter, changes nothing.
+#[test]
+fn a_leader_transfers_leadership_to_the_voter_that_is_named() {
+    for (named, leader) in [(2, 2), (3, 3), (1, 1), (9, 1)] {
+        let mut lab = Lab::with(&[&[][..]; 3], |_| {});
+        lab.elect(id(1));
+        lab.run();
+        lab.hand_over_to(id(1), id(named));
+        lab.run();
+        assert_eq!(lab.status(id(leader)).leader, Some(id(leader)), "n{named} was named");
+    }
 }
