@@ -116,12 +116,17 @@ pub(crate) fn ring(page: &str) -> Result<String> {
 
 pub(crate) fn store(page: &str) -> Result<String> {
     let table = Table::under(page, "# The key-value store")?;
+    if !page.contains("quorate / etcd / Redis") {
+        return Err("the page does not say that its cells list quorate / etcd / Redis".into());
+    }
+    let mut workloads: Vec<&String> = table.rows.iter().map(|row| &row.cells[0]).collect();
+    workloads.dedup();
+
     let mut panels = Vec::new();
-    for workload in ["put", "put, no journal", "get"] {
-        table.require_row(workload)?;
+    for workload in workloads {
         for column in ["commands per second", "99th percentile, ms"] {
             let mut series = vec![Vec::new(); 3];
-            for row in table.rows.iter().filter(|row| row.cells[0] == workload) {
+            for row in table.rows.iter().filter(|row| row.cells[0] == *workload) {
                 let [clients] = table.numbers(row, "clients")?;
                 for (points, value) in series.iter_mut().zip(table.numbers::<3>(row, column)?) {
                     points.push((clients, value));

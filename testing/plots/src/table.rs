@@ -25,7 +25,11 @@ impl Table {
             .take_while(|(_, text)| text.starts_with('|'))
             .map(|(line, text)| Row { line, cells: cells(text) });
         let columns = rows.next().ok_or(format!("there is no table under `{heading}`"))?.cells;
-        let rows: Vec<Row> = rows.skip(1).collect();
+        let is_dashes = |cell: &String| cell.trim_matches([':', '-']).is_empty();
+        if !rows.next().is_some_and(|row| row.cells.iter().all(is_dashes)) {
+            return Err(format!("the table under `{heading}` has no line of dashes below its header").into());
+        }
+        let rows: Vec<Row> = rows.collect();
 
         if rows.is_empty() {
             return Err(format!("the table under `{heading}` has no rows").into());

@@ -39,6 +39,7 @@ fn an_error_names_what_is_missing() {
     for (old, new, expected) in [
         ("Ring lookups", "Rings", "there is no table under `## Ring lookups`"),
         ("| 10 | 160", "\n| 10 | 160", "the table under `## Ring lookups` has no rows"),
+        ("|--", "|1-", "the table under `## Ring lookups` has no line of dashes below its header"),
         ("per node", "", "the table under `## Ring lookups` has no column `tokens per node`"),
         ("| 160 ", "", "line 5 has 3 cells instead of 4"),
         ("160", "–", "line 5, column `tokens per node`: a number is missing"),
@@ -49,6 +50,6 @@ fn an_error_names_what_is_missing() {
         assert_eq!(plots::ring(&RING.replace(old, new)).unwrap_err().to_string(), expected);
     }
 
-    let error = plots::store(&read("store.md").replace("| get |", "| read |")).unwrap_err();
-    assert_eq!(error.to_string(), "the table under `# The key-value store` has no row `get`");
+    let error = plots::store(&read("store.md").replace("etcd / Redis", "Redis / etcd")).unwrap_err();
+    assert_eq!(error.to_string(), "the page does not say that its cells list quorate / etcd / Redis");
 }

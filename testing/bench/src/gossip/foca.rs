@@ -62,7 +62,7 @@ impl Timers {
     }
 }
 
-/// A member of a group of foca. It ignores foca's errors, which are about messages for an earlier generation.
+/// A member of a group of foca. It ignores foca's errors, such as those about messages for an earlier generation.
 #[expect(missing_debug_implementations, reason = "foca has none")]
 pub struct Node {
     foca: Foca<Id, PostcardCodec, SmallRng, NoCustomBroadcast>,
