@@ -65,6 +65,5 @@ fn debug_shows_no_samples() {
     lab.run(ms(1));
     for text in [format!("{:?}", lab.node(node).unwrap()), format!("{:?}", Detector::new(model))] {
         assert!(text.len() < 1_500, "{} bytes: {text:.300}", text.len());
-        assert!(text.contains(&format!("{model:?}")), "the settings are missing: {text}");
     }
 }

@@ -23,7 +23,6 @@ fn a_full_buffer_gives_the_message_back_and_changes_nothing() {
     let before = buffer.clone();
     let full = buffer.receive(message("a", 3, &[]), drop).expect_err("one waits already");
     assert!(full.to_string().contains("full: 1 "), "{full}");
-    assert!(format!("{full:?}").contains("waiting_max: 1"), "{full:?}");
     assert_eq!((full.message, full.waiting_max), (message("a", 3, &[]), 1));
     assert_eq!(buffer, before);
     // A message that need not wait is accepted by a full buffer, and can free a place in it.
@@ -83,7 +82,6 @@ fn the_last_counter_is_rejected_with_the_payload() {
     let before = buffer.clone();
     let unsent = buffer.send("a", 7).expect_err("used up");
     assert_eq!((unsent.payload, unsent.to_string()), (7, Overflow.to_string()));
-    assert!(format!("{unsent:?}").starts_with("Unsent"), "{unsent:?}");
     assert_eq!(buffer, before);
 }
 

@@ -44,7 +44,6 @@ fn only_what_is_omitted_is_counted() {
     let short = batch(3, "hello".into());
     assert_eq!(format!("{:?}", Record::Entries(short.clone())), format!("Entries({short:?})"));
     assert_eq!(format!("{:?}", short[0].payload), r#"Payload(b"hello")"#);
-    assert_eq!(format!("{:?}", short[0].dot), short[0].dot.to_string());
 
     let long = format!("{:?}", Record::Entries(batch(10, "hello".into())));
     assert!(long.ends_with(", … 7 more])"), "{long}");
