@@ -1,4 +1,4 @@
-//! The allocator counts all threads, so this is a separate program that runs its test on the main thread.
+//! The allocator counts all threads, so this is a separate program that runs its tests on the main thread.
 
 mod note;
 
@@ -19,11 +19,12 @@ static ALLOCATOR: &StatsAlloc<System> = &INSTRUMENTED_SYSTEM;
 const ROUNDS: usize = 100;
 
 fn main() -> ExitCode {
-    run_tests!([
+    let tests = [
         test("a_pair_allocates_nothing_per_step", a_pair_allocates_nothing_per_step),
         test("a_queue_that_is_never_empty_reuses_its_memory", a_queue_that_is_never_empty_reuses_its_memory),
         test("a_fleet_frees_what_a_burst_has_left", a_fleet_frees_what_a_burst_has_left),
-    ])
+    ];
+    run_tests!(tests, test_threads: Some(1))
 }
 
 fn a_pair_allocates_nothing_per_step() {
