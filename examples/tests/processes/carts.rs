@@ -38,24 +38,25 @@ fn expect(node: &Process, command: &str, value: &str) -> String {
     })
 }
 
-/// Every process is replaced, so the keys survive only by their copies. With three nodes, each has all keys, and a
-/// read that needs the new process gives it the value.
+/// An acknowledged put is on two nodes, so it survives one kill. Nothing shows when the background repair has replaced the lost
+/// copy, so each round writes keys of its own, and a later round does not rely on them.
 pub(crate) fn keys_survive_a_kill_of_each_process() {
     let addresses = free_udp_addresses::<3>();
     let mut nodes = [0, 1, 2].map(|id| start(id, &addresses));
-    for key in 0..10 {
-        expect(&nodes[key % 3], &format!("put key{key} value {key}"), &format!("value {key}"));
-    }
-    let read_all = |node: &Process| {
-        for key in 0..10 {
-            expect(node, &format!("get key{key}"), &format!("value {key}"));
-        }
-    };
 
     for id in 0..3 {
+        let keys = 10 * id..10 * (id + 1);
+        for key in keys.clone() {
+            expect(&nodes[key % 3], &format!("put key{key} value {key}"), &format!("value {key}"));
+        }
+        let read_all = |node: &Process| {
+            for key in keys.clone() {
+                expect(node, &format!("get key{key}"), &format!("value {key}"));
+            }
+        };
+
         let other = (id + 1) % 3;
         nodes[id].kill();
-        // The second read sends the merged values to the remaining nodes.
         read_all(&nodes[other]);
         read_all(&nodes[(id + 2) % 3]);
         expect(&nodes[other], &format!("put killed n{id}"), &format!("n{id}"));
