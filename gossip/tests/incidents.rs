@@ -1,12 +1,15 @@
 //! The rules for what happens to large and old groups: verdicts from behind a partition, returning members,
-//! steady writes, crashes during broadcasts, mass failures and broken links. Each is shown in a small group.
+//! steady writes, mass failures and broken links. Each is shown in a small group.
+
+pub(crate) mod broadcasts;
+pub(crate) mod comparisons;
 
 use core::time::Duration;
 use std::collections::BTreeSet;
 
 use quorate_gossip::{
-    Body, Builder, Claim, Command, Effect, Errand, Event, Gossip, Lab, Message, NodeId, Refusal, Status,
-    Stepper, Time, Why,
+    Body, Builder, Claim, Command, Effect, Errand, Event, Gossip, Lab, Message, NodeId, Status, Stepper,
+    Time, Why,
 };
 use quorate_sim::harness::digest;
 
@@ -260,128 +263,6 @@ pub(crate) fn the_publisher_is_asked_for_keys_that_another_member_has_not_sent()
     }
 }
 
-/// Node 1 broadcasts 30 times a second. Then all links work. Returns the events up to 4 s later.
-fn broadcast_for(lab: &mut Lab<Gossip>, seconds: u32) -> Vec<(NodeId, Event)> {
-    for nth in 0..30 * seconds {
-        lab.submit(NodeId(1), Command::Tell(nth.to_string().into()));
-        lab.run(SECOND / 30);
-    }
-    lab.lose(|_, _, _| false);
-    lab.run(4 * SECOND);
-    lab.take_events()
-}
-
-fn count_deliveries(events: &[(NodeId, Event)], id: u64) -> usize {
-    events.iter().filter(|(at, event)| *at == NodeId(id) && matches!(event, Event::Told { .. })).count()
-}
-
-#[test]
-pub(crate) fn broadcasts_are_accepted_while_a_crash_is_being_detected() {
-    let mut lab = lab(3, |id, address| Builder::lan(id, address).suspicion_multiplier(10));
-    lab.run(10 * SECOND);
-    lab.crash(NodeId(3));
-
-    assert_eq!(count_deliveries(&broadcast_for(&mut lab, 20), 2), 600);
-}
-
-/// It would treat the early ones as duplicates if later ones arrived first.
-#[test]
-pub(crate) fn a_member_that_was_unreachable_for_many_broadcasts_receives_them_all() {
-    let mut lab = lab(3, |id, address| Builder::lan(id, address).suspicion_multiplier(64));
-    lab.run(10 * SECOND);
-    lab.lose(|_, to, _| to == NodeId(3));
-
-    assert_eq!(count_deliveries(&broadcast_for(&mut lab, 20), 3), 600);
-}
-
-/// Node 3 returns just when node 2 can be reached only through it.
-#[test]
-pub(crate) fn a_detour_does_not_make_a_lagging_member_discard_broadcasts() {
-    let mut lab = lab(3, |id, address| Builder::lan(id, address).suspicion_multiplier(64));
-    lab.run(10 * SECOND);
-    lab.lose(|_, to, _| to == NodeId(3));
-    for _ in 0..300 {
-        lab.submit(NodeId(1), Command::Tell("message".into()));
-        lab.run(SECOND / 30);
-    }
-
-    lab.lose(|from, to, _| (from, to) == (NodeId(1), NodeId(2)));
-    let events = broadcast_for(&mut lab, 1);
-    assert_eq!([2, 3].map(|id| count_deliveries(&events, id)), [330, 330]);
-}
-
-#[test]
-pub(crate) fn the_broadcasts_that_wait_for_an_unresponsive_member_are_bounded() {
-    let mut node = node_among(lan().suspicion_multiplier(64), 1);
-    node.submit(Time::ZERO, Command::Tell("message".into()));
-    for _ in 0..1_030 {
-        node.submit(at(2_000), Command::Tell("message".into()));
-    }
-
-    let effects = core::iter::from_fn(|| node.poll(at(2_000)));
-    let is_busy = |effect: &_| matches!(effect, Effect::Emit(Event::Refused { refusal: Refusal::Busy, .. }));
-    assert_eq!(effects.filter(is_busy).count(), 1_031 - 1_024);
-}
-
-/// It is still joining, or has found only another node that has just restarted.
-#[test]
-pub(crate) fn a_relay_that_has_just_restarted_acknowledges_for_no_other_member() {
-    let cases = [(false, 20_000, false), (true, 0, false), (true, 10_000, true), (true, 20_000, true)];
-    for (has_joined, now, acknowledges) in cases {
-        let mut node = if has_joined { member_among(1) } else { node_among(lan(), 1) };
-        // The range has no member that the node knows.
-        let errand = Errand { origin: NodeId(2), life: 1, number: 1, first: 0, last: 1_000 };
-        receive_at(&mut node, now, Body::Tell { errand, message: "message".into() }, Vec::new());
-
-        let has_acknowledged = sent_at(&mut node, now).iter().any(|sent| sent.body == Body::Told(errand));
-        assert_eq!(has_acknowledged, acknowledges, "after {now} ms");
-    }
-}
-
-/// Under steady writes, its checksum is hardly ever that of the sender.
-#[test]
-pub(crate) fn a_young_relay_that_knows_a_large_group_acknowledges_despite_recent_writes() {
-    let mut node = member_among(65);
-    let errand = Errand { origin: NodeId(2), life: 1, number: 1, first: 0, last: 1_000 };
-    receive_at(&mut node, 0, Body::Tell { errand, message: "message".into() }, Vec::new());
-
-    assert!(sent_at(&mut node, 0).iter().any(|sent| sent.body == Body::Told(errand)));
-}
-
-#[test]
-pub(crate) fn a_joining_node_gets_all_members_in_one_response_after_many_departures() {
-    for status in [Status::Left, Status::Down] {
-        let mut node = member_among(20);
-        receive_at(&mut node, 0, Body::News, (100..3_000).map(|id| with_status(id, status)).collect());
-        sent_at(&mut node, 0);
-
-        receive_at(&mut node, 0, Body::Compare(vec![1; 64]), Vec::new());
-        let first = sent_at(&mut node, 0).remove(0);
-        assert_eq!(first.claims.iter().filter(|claim| claim.status.is_live()).count(), 21);
-    }
-}
-
-/// A member that has missed them would have to detect each one by a probe.
-#[test]
-pub(crate) fn comparisons_report_every_departure_however_large_the_table_is() {
-    for (live, departed) in [(20, 2_000), (1_500, 100)] {
-        let mut node = member_among(live);
-        let departures = (10_000..10_000 + departed).map(|id| with_status(id, Status::Left));
-        for (now, claim) in (0..).zip(departures) {
-            receive_at(&mut node, now / 100, Body::News, vec![claim]);
-        }
-        sent_at(&mut node, 20);
-
-        let mut reported = BTreeSet::new();
-        for _ in 0..40 {
-            receive_at(&mut node, 20, Body::Compare(vec![1; 64]), Vec::new());
-            let claims = sent_at(&mut node, 20).into_iter().flat_map(|message| message.claims);
-            reported.extend(claims.filter(|claim| claim.status == Status::Left).map(|claim| claim.node));
-        }
-        assert_eq!(reported.len() as u64, departed);
-    }
-}
-
 fn views_are_right(lab: &Lab<Gossip>, survivors: usize) -> bool {
     let live = |id: usize| lab.node(NodeId(id as u64)).expect("it runs").summary().live;
     (1..=survivors).all(|id| live(id) == survivors - 1)
@@ -593,72 +474,6 @@ fn a_round_of_gossip_has_all_updates_but_only_the_suspicions_of_a_fetched_table(
     assert!(first.claims.iter().map(|claim| claim.node.0).eq(2..9), "{first:?}");
 }
 
-#[test]
-fn a_node_keeps_joining_while_its_comparisons_get_no_response() {
-    let mut node = node_among(lan(), 1);
-    for second in 1..10 {
-        receive_at(&mut node, 1_000 * second, Body::News, Vec::new());
-    }
-    assert_eq!(node.machine().summary().counters.comparisons, 10);
-    assert_eq!(node.machine().summary().version.number, 0, "the end of joining raises the version");
-}
-
-#[test]
-fn a_member_compares_tables_immediately_only_if_no_update_is_spreading() {
-    for (claims, comparisons) in [(vec![], 2), (vec![up(2)], 1)] {
-        let mut node = member_among(1);
-        for now in [200, 400, 600, 800] {
-            sent_at(&mut node, now);
-        }
-        receive_at(&mut node, 1_000, Body::News, claims);
-        assert_eq!(node.machine().summary().counters.comparisons, comparisons);
-    }
-}
-
-/// The node's response to a comparison with these checksums.
-fn compare(node: &mut Stepper<Gossip>, sums: Vec<u64>) -> Vec<Message> {
-    receive_from(node, 100, 2, Body::Compare(sums));
-    let sent = sent_at(node, 100).into_iter();
-    sent.filter(|message| matches!(message.body, Body::Compared { .. })).collect()
-}
-
-#[test]
-fn a_comparison_returns_only_the_bucket_that_differs() {
-    let mut node = node_among(lan(), 640);
-    let Body::Compare(mut sums) = sent_at(&mut node, 0).remove(0).body else { panic!("it compares first") };
-    sums[7] ^= 1;
-
-    let rows: usize = compare(&mut node, sums).iter().map(|message| message.claims.len()).sum();
-    assert!((1..30).contains(&rows), "{rows} rows, but a bucket has about ten");
-}
-
-#[test]
-fn a_large_table_is_truncated_and_only_the_last_message_says_so() {
-    let mut node = member_among(2_000);
-    receive_at(&mut node, 0, Body::News, (3_000..3_500).map(|id| with_status(id, Status::Left)).collect());
-
-    let response = compare(&mut node, vec![1; 64]);
-    let truncated_at = response.iter().position(|message| message.body == Body::Compared { more: true });
-    assert_eq!(truncated_at, Some(response.len() - 1));
-
-    let without_departed = compare(&mut node, vec![0; 64]);
-    assert!(
-        without_departed.len() < response.len(),
-        "a node that lists no member need not learn who has left"
-    );
-}
-
-#[test]
-fn about_half_of_the_comparisons_report_the_latest_departure_first() {
-    let mut node = member_among(1);
-    receive_at(&mut node, 0, Body::News, (100..150).map(|id| with_status(id, Status::Left)).collect());
-    receive_at(&mut node, 1, Body::News, vec![with_status(99, Status::Left)]);
-
-    // The two live members precede all departed ones.
-    let firsts = (0..60).map(|_| compare(&mut node, vec![1; 64])[0].claims[2].node);
-    assert!((15..45).contains(&firsts.filter(|id| *id == NodeId(99)).count()));
-}
-
 /// The broadcasts that the node sends at this time, with their receivers.
 fn tells_at(node: &mut Stepper<Gossip>, millis: u64) -> Vec<(u64, Errand)> {
     let tell = |(to, message): (u64, Message)| {
@@ -677,86 +492,6 @@ fn tell(node: &mut Stepper<Gossip>, millis: u64) -> Vec<(u64, Errand)> {
 /// The whole ring, for a broadcast of this origin.
 const fn ring(origin: u64, number: u64) -> Errand {
     Errand { origin: NodeId(origin), life: 1, number, first: 0, last: u64::MAX }
-}
-
-/// The ids use their upper half too, and each must have a position of its own.
-#[test]
-fn a_broadcast_is_divided_into_the_quarters_of_the_ring_and_the_64_newest_members() {
-    let mut node = node_among(lan(), 1);
-    receive_at(&mut node, 0, Body::News, (0..500).map(|nth| up((1 << 32) + nth)).collect());
-
-    let tells = tell(&mut node, 0);
-    assert!(tells.iter().all(|(_, range)| range.first >> 62 == range.last >> 62));
-    assert_eq!(tells.iter().filter(|(_, range)| range.first == range.last).count(), 64);
-}
-
-#[test]
-fn an_origin_alternates_between_direct_attempts_and_detours() {
-    let mut node = node_among(lan().suspicion_multiplier(64), 5);
-    let (member, errand) = tell(&mut node, 0)[0];
-
-    // Whether each message for that member is direct.
-    let mut attempts = Vec::new();
-    for now in (100..=20_000).step_by(100) {
-        let retries = tells_at(&mut node, now).into_iter().filter(|(_, range)| *range == errand);
-        attempts.extend(retries.map(|(to, _)| to == member));
-    }
-    attempts.dedup();
-    assert!(attempts.starts_with(&[false, true, false, true]), "{attempts:?}");
-}
-
-#[test]
-fn a_relay_tries_three_times_even_if_it_is_asked_twice() {
-    let mut node = node_among(lan().suspicion_multiplier(64), 1);
-    for _ in 0..2 {
-        receive_from(&mut node, 0, 2, Body::Tell { errand: ring(2, 1), message: "message".into() });
-    }
-    assert_eq!((0..100).flat_map(|tick| tells_at(&mut node, 100 * tick)).count(), 3);
-}
-
-#[test]
-fn a_node_serves_at_most_4096_broadcasts_and_1024_indirect_probes() {
-    let mut node = member_among(1);
-    for number in 0..=1_024 {
-        receive_from(&mut node, 0, 2, Body::Relay { number, target: NodeId(2) });
-    }
-    assert_eq!(sent_at(&mut node, 0).len(), 1_024);
-
-    for number in 0..=4_096 {
-        receive_from(&mut node, 0, 2, Body::Tell { errand: ring(2, number), message: "message".into() });
-    }
-    assert_eq!(tells_at(&mut node, 0).len(), 4_096);
-}
-
-/// Node 3 has acknowledged both broadcasts, so the origin's own link is not full.
-#[test]
-fn a_broadcast_is_not_resent_while_its_receiver_acknowledges_earlier_ones() {
-    for (acked_at, retries) in [(301, 0), (300, 1)] {
-        let mut node = member_among(2);
-        for (id, errand) in [tell(&mut node, 0), tell(&mut node, 0)].concat() {
-            if (id, errand.number) != (2, 2) {
-                receive_from(&mut node, acked_at, id, Body::Told(errand));
-            }
-        }
-        assert_eq!(tells_at(&mut node, 600).len(), retries);
-    }
-}
-
-/// The first broadcast stalls, and the second one completes.
-#[test]
-fn a_member_that_lacks_the_first_broadcast_is_sent_only_those_up_to_64() {
-    let mut node = node_among(lan().suspicion_multiplier(64), 1);
-    let (_, first) = tell(&mut node, 0)[0];
-    let (_, second) = tell(&mut node, 2_000)[0];
-    receive_from(&mut node, 2_000, 2, Body::Told(second));
-    assert!((0..70).flat_map(|_| tell(&mut node, 2_000)).map(|(_, errand)| errand.number).eq(3..=64));
-
-    // Two more were accepted. The time for which they were held back does not prolong their timeout.
-    sent_at(&mut node, 2_600);
-    receive_from(&mut node, 2_600, 2, Body::Told(first));
-    for now in [2_600, 3_200] {
-        assert!(tells_at(&mut node, now).iter().map(|(_, errand)| errand.number).eq([65, 66]), "at {now} ms");
-    }
 }
 
 #[test]

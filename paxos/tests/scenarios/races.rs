@@ -1,6 +1,8 @@
 //! Orders of messages that random schedules rarely produce. Node 1 of three runs, and the test plays the
 //! others.
 
+pub mod catch_up;
+
 use core::time::Duration;
 use std::sync::Arc;
 
@@ -15,7 +17,7 @@ use quorate_paxos::{
 use quorate_sim::harness::digest;
 
 use super::{
-    lab::{ELECTION, Lab, id, others, voters},
+    lab::{ELECTION, Lab, id, voters},
     outcome,
 };
 
@@ -200,15 +202,6 @@ pub fn a_read_waits_for_entries_that_an_earlier_ballot_may_have_committed() {
     assert_eq!(outcome(&lab, id(1), read), Some("readable"));
 }
 
-#[test]
-pub fn a_snapshot_of_entries_that_are_not_delivered_is_rejected() {
-    let mut lab = started();
-    follow(&mut lab);
-    let tag = lab.net.submit(id(1), Command::Compact { upto: Index(1), parts: vec!["state".into()] });
-    lab.pass(ELECTION / 100);
-    assert_eq!(outcome(&lab, id(1), tag), Some("refused"));
-}
-
 /// A membership change takes the response as proof that the node has the log on disk.
 #[test]
 pub fn a_node_confirms_no_committed_entry_that_is_not_on_its_disk() {
@@ -229,20 +222,6 @@ pub fn a_node_confirms_no_committed_entry_that_is_not_on_its_disk() {
     }
 }
 
-/// Recovery would reject it.
-#[test]
-pub fn a_snapshot_that_ends_before_its_epoch_is_ignored() {
-    let mut lab = started();
-    let last = LogId { ballot: ballot(5, 2), index: Index(1) };
-    let epoch = Epoch { since: Index(2), voters: voters(&[1, 2, 3]).into() };
-    receive(&mut lab, 2, last.ballot, 1, Body::Part { last, epoch, part: 0, parts: 1, bytes: "a".into() });
-    let counters = lab.status(id(1)).counters;
-
-    lab.crash(id(1));
-    lab.start(id(1));
-    assert_eq!(counters.nonsense, 1);
-}
-
 fn in_the_second_epoch() -> Lab {
     let mut lab = started();
     let leader = ballot(5, 2);
@@ -253,147 +232,8 @@ fn in_the_second_epoch() -> Lab {
     lab
 }
 
-/// After a restart, the node would be in the earlier epoch again.
-#[test]
-pub fn a_snapshot_of_an_earlier_epoch_is_ignored() {
-    let mut lab = in_the_second_epoch();
-    lab.net.send(id(2), id(1), Message { epoch: Index(1), ..message(ballot(5, 2), 5, chunk(5, 0, 1, 1)) });
-    lab.pass(ELECTION / 10);
-    assert_eq!(lab.status(id(1)).counters.nonsense, 1);
-
-    lab.crash(id(1));
-    lab.start(id(1));
-    assert_eq!(lab.status(id(1)).epoch, Index(1));
-}
-
-#[test]
-pub fn a_transfer_that_has_waited_for_its_snapshot_needs_no_second_request() {
-    let mut lab = Lab::with(&[1], &[1, 2, 3], |config| config.log_keep_entries = 0);
-    lab.pass(ELECTION / 100);
-    let leader = ballot(5, 2);
-    let accept = Body::Accept { prev: LogId::ZERO, entries: entries(&[leader]), found: Index::ZERO };
-    receive(&mut lab, 2, leader, 1, accept);
-
-    lab.allow(|_, _, _| false);
-    lab.net.delay_disk(id(1), ELECTION / 10);
-    lab.compact(id(1), vec!["a".into()]);
-    receive(&mut lab, 3, leader, 0, fetch(0));
-    lab.pass(ELECTION / 2);
-    assert!(lab.net.lost().iter().any(|(_, _, message)| matches!(message.body, Body::Part { .. })));
-}
-
-/// The receiver of a chunk relies on its sender to stay in its epoch.
-#[test]
-pub fn a_transfer_that_has_waited_for_its_snapshot_also_waits_for_the_epoch() {
-    let mut lab = Lab::with(&[1], &[1, 2, 3], |config| config.log_keep_entries = 0);
-    lab.pass(ELECTION / 100);
-    let leader = ballot(5, 2);
-    let payloads = [Payload::Data("a".into()), Payload::Voters(voters(&[1, 2]).into())];
-    let entries = payloads.into_iter().map(|payload| Entry { ballot: leader, payload }).collect();
-    receive(&mut lab, 2, leader, 1, Body::Accept { prev: LogId::ZERO, entries, found: Index::ZERO });
-
-    lab.allow(|_, _, _| false);
-    lab.net.delay_disk(id(1), ELECTION / 10);
-    lab.compact(id(1), vec!["a".into()]);
-    receive(&mut lab, 3, leader, 0, fetch(0));
-    lab.pass(ELECTION / 20);
-    receive(&mut lab, 2, leader, 2, Body::Commit);
-    lab.pass(ELECTION / 20);
-
-    let disk = lab.net.disk(id(1)).expect("its own records");
-    assert_eq!((disk.base.index, disk.committed), (Index(1), Index(1)), "only the snapshot is on disk");
-    assert!(!lab.net.lost().iter().any(|(_, _, message)| matches!(message.body, Body::Part { .. })));
-}
-
 fn accept_after(prev: LogId, of: Ballot) -> Body {
     Body::Accept { prev, entries: entries(&[of]), found: Index(1) }
-}
-
-#[test]
-pub fn an_early_accept_is_written_once_the_missing_one_arrives() {
-    let mut lab = started();
-    follow(&mut lab);
-    let leader = ballot(5, 2);
-    receive(&mut lab, 2, leader, 3, accept_after(LogId { ballot: leader, index: Index(2) }, leader));
-    assert_eq!(lab.status(id(1)).last.index, Index(1));
-    assert_eq!(lab.status(id(1)).committed, Index(1), "or a full log could never be compacted");
-
-    receive(&mut lab, 2, leader, 3, accept_after(LogId { ballot: ballot(1, 3), index: Index(1) }, leader));
-    assert_eq!(lab.status(id(1)).committed, Index(3));
-}
-
-/// A follower that reports ranges marks its fetch. Those of earlier releases do neither.
-#[test]
-pub fn a_leader_resends_for_a_range_or_for_a_fetch_without_the_mark() {
-    let after = Index(1);
-    let requests = [
-        (Body::AnsweredRead { incarnation: after.0, sequence: u64::MAX - 1, upto: Index(9) }, true),
-        (Body::AnsweredRead { incarnation: after.0, sequence: u64::MAX - 2, upto: Index(9) }, false),
-        (Body::Fetch { after, held: Some((LogId::ZERO, 1)) }, false),
-        (Body::Fetch { after, held: None }, true),
-    ];
-    for (body, is_resent) in requests {
-        let mut lab = Lab::new(3);
-        let leader = lab.elect();
-        while lab.status(leader).committed < after {
-            lab.propose(leader, "arrives");
-            lab.pass(ELECTION);
-        }
-
-        lab.net.lose(|_, _, _| true);
-        lab.propose(leader, "is lost");
-        lab.pass(ELECTION / 100);
-        lab.net.lost();
-
-        let ballot = lab.status(leader).ballot;
-        let request = Message { epoch: Index::ZERO, ballot, committed: after, body };
-        lab.net.send(others(leader)[0], leader, request.clone());
-        lab.pass(ELECTION / 100);
-
-        let has_entries = |body: &Body| matches!(body, Body::Accept { entries, .. } if !entries.is_empty());
-        let sent = lab.net.lost();
-        assert_eq!(sent.iter().any(|(_, _, message)| has_entries(&message.body)), is_resent, "{request:?}");
-    }
-}
-
-/// The next leader has adopted the entry 2, but not the entry 3.
-#[test]
-pub fn the_early_accepts_of_a_past_leader_are_dropped() {
-    let mut lab = started();
-    follow(&mut lab);
-    let past = ballot(5, 2);
-    receive(&mut lab, 2, past, 0, accept_after(LogId { ballot: past, index: Index(2) }, past));
-
-    receive(
-        &mut lab,
-        3,
-        ballot(6, 3),
-        3,
-        accept_after(LogId { ballot: ballot(1, 3), index: Index(1) }, past),
-    );
-    assert_eq!(lab.status(id(1)).last.index, Index(2));
-    assert_eq!(lab.status(id(1)).committed, Index(2));
-}
-
-/// The leader would resend in vain, and back off.
-#[test]
-pub fn a_full_log_fetches_nothing() {
-    let mut lab = Lab::with(&[1], &[1, 2, 3], |config| config.log_bytes_max = 2 << 20);
-    lab.pass(ELECTION / 100);
-    lab.net.lose(|_, _, _| true);
-
-    let leader = ballot(5, 2);
-    let entry = Entry { ballot: leader, payload: Payload::Data(vec![7; 1_000_000].into()) };
-    for index in 0..10 {
-        let prev = if index == 0 { LogId::ZERO } else { LogId { ballot: leader, index: Index(index) } };
-        let entries = Entries::from(vec![entry.clone()]);
-        receive(&mut lab, 2, leader, 0, Body::Accept { prev, entries, found: Index::ZERO });
-    }
-    lab.pass(ELECTION / 10);
-
-    assert_eq!(lab.status(id(1)).last.index, Index(5));
-    assert!(!lab.log(id(1)).should_compact(), "it has delivered nothing");
-    assert!(!lab.net.lost().iter().any(|(_, _, message)| matches!(message.body, Body::Fetch { .. })));
 }
 
 #[test]
@@ -457,28 +297,6 @@ pub fn an_ignored_message_changes_only_its_counter() {
     }
 }
 
-/// Its uncommitted entry is known to match only the log of its leader, node 2.
-#[test]
-pub fn a_follower_responds_once_and_fetches_only_what_it_lacks() {
-    let leader = ballot(5, 2);
-    let vote = Vote { epoch: Index::ZERO, ballot: leader };
-    let held = LogId { ballot: ballot(1, 3), index: Index(1) };
-    for (from, epoch, request, response) in [
-        (2, 0, Body::Prepare, Some(Body::Promised { vote, last: Index(1) })),
-        (2, 0, Body::Ask, Some(Body::Answered { free: true })),
-        (3, 0, Body::Ask, Some(Body::Answered { free: false })),
-        (2, 0, accept_after(held, leader), Some(Body::Accepted { upto: Index(2) })),
-        (2, 0, accept_after(LogId { ballot: leader, ..held }, leader), Some(fetch(1))),
-        (3, 0, fetch(9), None),
-        (3, 9, Body::Fetch { after: Index(9), held: Some((LogId::ZERO, 0)) }, Some(fetch(0))),
-    ] {
-        let mut lab = started();
-        follow(&mut lab);
-        let request = Message { epoch: Index(epoch), ..message(leader, 9, request) };
-        assert_eq!(exchange(&mut lab, from, request.clone()), response.as_slice(), "{request:?}");
-    }
-}
-
 /// Otherwise the node with the longest of the random timeouts would delay each failover.
 #[test]
 pub fn a_follower_grants_a_pre_vote_once_its_leader_is_unresponsive_for_the_election_timeout() {
@@ -489,69 +307,6 @@ pub fn a_follower_grants_a_pre_vote_once_its_leader_is_unresponsive_for_the_elec
         let responses = exchange(&mut lab, 3, message(ballot(5, 2), 0, Body::Ask));
         assert!(responses.contains(&Body::Answered { free }), "{responses:?}");
     }
-}
-
-#[test]
-pub fn a_node_without_a_leader_fetches_from_one_node_at_a_time() {
-    let old = ballot(1, 3);
-    let mut lab = Lab::with(&[1], &[1, 2, 3], |config| config.election_timeout = 10 * ELECTION);
-    for (pause, from, committed, body, expected, why) in [
-        (Duration::ZERO, 2, 0, Body::Nudge, None, "node 2 has nothing new"),
-        (Duration::ZERO, 2, 9, Body::Nudge, Some(fetch(0)), "node 2 is ahead"),
-        (Duration::ZERO, 2, 9, Body::Nudge, None, "the response is not overdue"),
-        (Duration::ZERO, 2, 9, fetched(&[old]), Some(fetch(1)), "node 2 has more"),
-        (Duration::ZERO, 3, 9, Body::Nudge, None, "node 2 is sending"),
-        (ELECTION, 2, 9, fetched(&[old]), Some(fetch(1)), "the response is overdue"),
-        (Duration::ZERO, 3, 9, Body::Nudge, Some(fetch(1)), "a duplicate is no progress"),
-    ] {
-        lab.pass(pause);
-        assert_eq!(exchange(&mut lab, from, message(old, committed, body)), expected.as_slice(), "{why}");
-    }
-}
-
-/// Node 2 has sent two of three chunks, an election timeout apart. Then a snapshot of one chunk arrives.
-#[test]
-pub fn a_transfer_is_replaced_only_if_its_sender_is_unresponsive_or_has_dropped_a_snapshot() {
-    let leader = ballot(5, 2);
-    for (second, pause, from, last, installs) in [
-        (chunk(5, 1, 3, 1), 2 * ELECTION, 3, 7, 0),
-        (chunk(5, 1, 3, 1), 3 * ELECTION, 3, 7, 1),
-        (chunk(5, 1, 3, 1), Duration::ZERO, 2, 4, 0),
-        (chunk(5, 1, 3, 1), Duration::ZERO, 2, 7, 1),
-        (chunk(6, 0, 3, 1), Duration::ZERO, 3, 7, 1),
-    ] {
-        let mut lab = started();
-        receive(&mut lab, 2, leader, 9, chunk(5, 0, 3, 1));
-        lab.pass(ELECTION);
-        receive(&mut lab, 2, leader, 9, second);
-        lab.pass(pause);
-
-        receive(&mut lab, from, leader, 9, chunk(last, 0, 1, 1));
-        assert_eq!(lab.status(id(1)).counters.installs, installs, "{last} from {from} after {pause:?}");
-    }
-}
-
-/// A membership change waits for a joining node that is up but behind.
-#[test]
-pub fn a_joining_node_reports_that_it_lacks_the_requested_entries() {
-    let mut lab = Lab::with(&[1], &[2, 3], |_| {});
-    receive(&mut lab, 2, ballot(5, 2), 1, fetched(&[ballot(5, 2)]));
-    for after in 0..3 {
-        let responses = exchange(&mut lab, 3, message(ballot(5, 2), 2, fetch(after)));
-        assert_eq!(responses.contains(&Body::Nudge), after > 1, "after {after}");
-    }
-}
-
-#[test]
-pub fn an_installed_snapshot_keeps_a_later_membership_change() {
-    let mut lab = started();
-    let leader = ballot(5, 2);
-    let payloads = [Payload::Data("a".into()), Payload::Voters(voters(&[1, 2]).into())];
-    let entries = payloads.into_iter().map(|payload| Entry { ballot: leader, payload }).collect();
-    receive(&mut lab, 2, leader, 0, Body::Accept { prev: LogId::ZERO, entries, found: Index::ZERO });
-    receive(&mut lab, 3, leader, 1, chunk(1, 0, 1, 1));
-    receive(&mut lab, 2, leader, 2, Body::Commit);
-    assert_eq!(*lab.log(id(1)).voters(), voters(&[1, 2]));
 }
 
 #[test]
@@ -676,48 +431,12 @@ pub fn a_candidate_retransmits_its_requests_and_compares_only_with_the_log_that_
     assert_eq!(exchange(&mut lab, 3, Message { epoch: Index(9), ..message(own, 9, fetch(9)) }), [fetch(0)]);
 }
 
-/// No heartbeat reminds it. The request follows the last chunk, or is for the missing one.
-#[test]
-pub fn a_joining_node_retransmits_its_request_before_an_election_timeout() {
-    for parts in [1, 2] {
-        let mut lab = Lab::with(&[1], &[2, 3], |_| {});
-        exchange(&mut lab, 2, message(ballot(5, 2), 9, chunk(5, 0, parts, 1)));
-        lab.pass(ELECTION / 2);
-        assert!(matches!(lab.net.lost()[..], [(_, _, Message { body: Body::Fetch { .. }, .. })]), "{parts}");
-    }
-}
-
 /// The sender of a request is behind, and waits in vain.
 #[test]
 pub fn only_a_request_of_an_earlier_epoch_gets_a_response() {
     let mut lab = in_the_second_epoch();
     assert_eq!(exchange(&mut lab, 3, message(ballot(5, 2), 0, Body::Ask)), [Body::Nudge]);
     assert_eq!(exchange(&mut lab, 3, message(ballot(5, 2), 0, Body::Nudge)), []);
-}
-
-/// Otherwise it would never reject an entry, and so never ask for a snapshot.
-#[test]
-pub fn a_full_log_reports_a_gap_until_it_has_rejected_entries() {
-    let mut lab = Lab::with(&[1], &[1, 2, 3], |config| config.log_bytes_max = 1_000);
-    let leader = ballot(5, 2);
-    let entries =
-        Entries::from(vec![Entry { ballot: leader, payload: Payload::Data(vec![7; 900].into()) }; 3]);
-    receive(&mut lab, 2, leader, 0, Body::Accept { prev: LogId::ZERO, entries, found: Index::ZERO });
-
-    lab.allow(|_, _, _| false);
-    receive(&mut lab, 2, leader, 3, accept_after(LogId { ballot: leader, index: Index(4) }, leader));
-    let report = lab.intercept(1, 2, |body| matches!(body, Body::AnsweredRead { .. }));
-    assert_eq!(report.body, Body::AnsweredRead { incarnation: 3, sequence: u64::MAX - 1, upto: Index(4) });
-}
-
-#[test]
-pub fn an_accept_that_overlaps_with_the_snapshot_extends_the_log() {
-    let mut lab = started();
-    let leader = ballot(5, 2);
-    receive(&mut lab, 3, leader, 2, chunk(2, 0, 1, 1));
-    let accept = Body::Accept { prev: LogId::ZERO, entries: entries(&[leader; 3]), found: Index(1) };
-    receive(&mut lab, 2, leader, 2, accept);
-    assert_eq!(lab.status(id(1)).last.index, Index(3));
 }
 
 #[test]
@@ -730,21 +449,6 @@ pub fn a_restarted_node_delivers_nothing_before_its_first_wake() {
     let message = message(ballot(5, 2), 2, fetched(&[ballot(1, 3), ballot(5, 2)]));
     log.receive(Time::ZERO, id(2), message, &mut Outbox::new());
     assert_eq!((log.status().committed, log.status().delivered), (Index(2), Index::ZERO));
-}
-
-/// The receiver sends its next request after the same chunk in both cases.
-#[test]
-pub fn a_response_to_a_resumed_transfer_ends_where_the_first_one_would() {
-    let [first, resumed] = [0, 3].map(|chunks| {
-        let mut lab = Lab::with(&[1], &[1, 2, 3], |config| config.log_keep_entries = 0);
-        receive(&mut lab, 2, ballot(5, 2), 1, fetched(&[ballot(1, 3)]));
-        lab.compact(id(1), vec!["chunk".into(); 100]);
-        lab.pass(ELECTION / 100);
-
-        let held = Some((lab.status(id(1)).snapshot, chunks));
-        exchange(&mut lab, 3, message(ballot(5, 2), 0, Body::Fetch { after: Index::ZERO, held }))
-    });
-    assert_eq!(resumed, first[3..]);
 }
 
 #[test]

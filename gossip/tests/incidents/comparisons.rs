@@ -1,0 +1,110 @@
+//! Anti-entropy: when two members compare their tables, and what the response contains.
+
+use std::collections::BTreeSet;
+
+use quorate_gossip::{Body, Gossip, Message, NodeId, Status, Stepper};
+
+use super::{
+    super::embedding::{lan, node_among, sent_at},
+    member_among, receive_at, receive_from, up, with_status,
+};
+
+#[test]
+pub(crate) fn a_joining_node_gets_all_members_in_one_response_after_many_departures() {
+    for status in [Status::Left, Status::Down] {
+        let mut node = member_among(20);
+        receive_at(&mut node, 0, Body::News, (100..3_000).map(|id| with_status(id, status)).collect());
+        sent_at(&mut node, 0);
+
+        receive_at(&mut node, 0, Body::Compare(vec![1; 64]), Vec::new());
+        let first = sent_at(&mut node, 0).remove(0);
+        assert_eq!(first.claims.iter().filter(|claim| claim.status.is_live()).count(), 21);
+    }
+}
+
+/// A member that has missed them would have to detect each one by a probe.
+#[test]
+pub(crate) fn comparisons_report_every_departure_however_large_the_table_is() {
+    for (live, departed) in [(20, 2_000), (1_500, 100)] {
+        let mut node = member_among(live);
+        let departures = (10_000..10_000 + departed).map(|id| with_status(id, Status::Left));
+        for (now, claim) in (0..).zip(departures) {
+            receive_at(&mut node, now / 100, Body::News, vec![claim]);
+        }
+        sent_at(&mut node, 20);
+
+        let mut reported = BTreeSet::new();
+        for _ in 0..40 {
+            receive_at(&mut node, 20, Body::Compare(vec![1; 64]), Vec::new());
+            let claims = sent_at(&mut node, 20).into_iter().flat_map(|message| message.claims);
+            reported.extend(claims.filter(|claim| claim.status == Status::Left).map(|claim| claim.node));
+        }
+        assert_eq!(reported.len() as u64, departed);
+    }
+}
+
+#[test]
+fn a_node_keeps_joining_while_its_comparisons_get_no_response() {
+    let mut node = node_among(lan(), 1);
+    for second in 1..10 {
+        receive_at(&mut node, 1_000 * second, Body::News, Vec::new());
+    }
+    assert_eq!(node.machine().summary().counters.comparisons, 10);
+    assert_eq!(node.machine().summary().version.number, 0, "the end of joining raises the version");
+}
+
+#[test]
+fn a_member_compares_tables_immediately_only_if_no_update_is_spreading() {
+    for (claims, comparisons) in [(vec![], 2), (vec![up(2)], 1)] {
+        let mut node = member_among(1);
+        for now in [200, 400, 600, 800] {
+            sent_at(&mut node, now);
+        }
+        receive_at(&mut node, 1_000, Body::News, claims);
+        assert_eq!(node.machine().summary().counters.comparisons, comparisons);
+    }
+}
+
+/// The node's response to a comparison with these checksums.
+fn compare(node: &mut Stepper<Gossip>, sums: Vec<u64>) -> Vec<Message> {
+    receive_from(node, 100, 2, Body::Compare(sums));
+    let sent = sent_at(node, 100).into_iter();
+    sent.filter(|message| matches!(message.body, Body::Compared { .. })).collect()
+}
+
+#[test]
+fn a_comparison_returns_only_the_bucket_that_differs() {
+    let mut node = node_among(lan(), 640);
+    let Body::Compare(mut sums) = sent_at(&mut node, 0).remove(0).body else { panic!("it compares first") };
+    sums[7] ^= 1;
+
+    let rows: usize = compare(&mut node, sums).iter().map(|message| message.claims.len()).sum();
+    assert!((1..30).contains(&rows), "{rows} rows, but a bucket has about ten");
+}
+
+#[test]
+fn a_large_table_is_truncated_and_only_the_last_message_says_so() {
+    let mut node = member_among(2_000);
+    receive_at(&mut node, 0, Body::News, (3_000..3_500).map(|id| with_status(id, Status::Left)).collect());
+
+    let response = compare(&mut node, vec![1; 64]);
+    let truncated_at = response.iter().position(|message| message.body == Body::Compared { more: true });
+    assert_eq!(truncated_at, Some(response.len() - 1));
+
+    let without_departed = compare(&mut node, vec![0; 64]);
+    assert!(
+        without_departed.len() < response.len(),
+        "a node that lists no member need not learn who has left"
+    );
+}
+
+#[test]
+fn about_half_of_the_comparisons_report_the_latest_departure_first() {
+    let mut node = member_among(1);
+    receive_at(&mut node, 0, Body::News, (100..150).map(|id| with_status(id, Status::Left)).collect());
+    receive_at(&mut node, 1, Body::News, vec![with_status(99, Status::Left)]);
+
+    // The two live members precede all departed ones.
+    let firsts = (0..60).map(|_| compare(&mut node, vec![1; 64])[0].claims[2].node);
+    assert!((15..45).contains(&firsts.filter(|id| *id == NodeId(99)).count()));
+}
