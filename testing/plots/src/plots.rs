@@ -1,5 +1,7 @@
 //! Says which figures each plot shows. Each function takes the Markdown of a page, and returns SVG.
 
+use std::collections::BTreeSet;
+
 use crate::Result;
 use crate::draw::{self, Axis, Bar, Bars, Curves, Labels, Scale};
 use crate::table::Table;
@@ -120,7 +122,8 @@ pub(crate) fn store(page: &str) -> Result<String> {
         return Err("the page does not say that its cells list quorate / etcd / Redis".into());
     }
     let mut workloads: Vec<&String> = table.rows.iter().map(|row| &row.cells[0]).collect();
-    workloads.dedup();
+    let mut seen = BTreeSet::new();
+    workloads.retain(|workload| seen.insert(*workload));
 
     let mut panels = Vec::new();
     for workload in workloads {

@@ -35,6 +35,16 @@ fn text_loses_its_markdown_and_is_escaped() {
 }
 
 #[test]
+fn the_rows_of_a_workload_need_not_be_adjacent() {
+    let page = read("store.md");
+    let mut lines: Vec<&str> = page.lines().collect();
+    let last_put = lines.iter().position(|line| line.starts_with("| put | 256 |")).unwrap();
+    lines.swap(last_put, last_put + 1);
+
+    assert!(plots::store(&lines.join("\n")).unwrap() == plots::store(&page).unwrap(), "the plots differ");
+}
+
+#[test]
 fn an_error_names_what_is_missing() {
     for (old, new, expected) in [
         ("Ring lookups", "Rings", "there is no table under `## Ring lookups`"),
