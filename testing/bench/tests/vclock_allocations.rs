@@ -1,14 +1,20 @@
-//! Checks operations that must not allocate. This is one test, because the allocator counts for all threads.
+//! Checks operations that must not allocate. The allocator counts all threads, so this is a separate program
+//! that runs its test on the main thread.
 #![allow(clippy::print_stdout, reason = "a test says what it reached")]
 
-use std::{alloc::System, collections::BTreeSet, hint::black_box};
+use std::{alloc::System, collections::BTreeSet, hint::black_box, process::ExitCode};
 
 use quorate_bench::vclock::{dense_dots, random_dots};
+use quorate_sim::harness::{run_tests, test};
 use quorate_vclock::{CausalContext, DenseClock, Dot, VClock};
 use stats_alloc::{INSTRUMENTED_SYSTEM, Region, StatsAlloc};
 
 #[global_allocator]
 static ALLOCATOR: &StatsAlloc<System> = &INSTRUMENTED_SYSTEM;
+
+fn main() -> ExitCode {
+    run_tests!([test("hot_paths_do_not_allocate", hot_paths_do_not_allocate)], test_threads: Some(1))
+}
 
 fn allocations(work: impl FnOnce()) -> usize {
     let region = Region::new(ALLOCATOR);
@@ -37,7 +43,6 @@ fn sizes(label: &str, dots: &[(u64, u64)]) -> (usize, usize) {
     (context, set)
 }
 
-#[test]
 fn hot_paths_do_not_allocate() {
     for size in [1_u64, 3, 8, 32, 100, 1_000] {
         let mut left: VClock<u64> = (0..size).map(|actor| (actor, 1 + actor % 3)).collect();
