@@ -54,7 +54,7 @@ fn main() -> Result<(), Box<dyn Error>> {
 
 /// Returns what is sold in the end.
 pub(crate) fn book_trips() -> Result<Vec<String>, Box<dyn Error>> {
-    let trip = Script::new("trip")
+    let trip = Script::json("trip")
         .stage([Act::undoable("hotel", book_hotel, cancel), Act::undoable("flight", book_flight, cancel)])
         .stage([Act::undoable("card", charge_card, cancel).takes("hotel").takes("flight")]);
 

@@ -81,6 +81,19 @@ pub(crate) fn a_node_that_decodes_only_part_of_a_value_does_not_start() {
     assert_rejected::<Order, WithoutAmount>();
 }
 
+/// postcard would read the first character.
+#[test]
+pub(crate) fn a_node_that_would_cut_a_string_to_a_char_does_not_start() {
+    for (text, starts) in [("€", true), ("EUR", false)] {
+        let old = script::<String, ()>(false);
+        let mut driver = Driver::new(config(old.plan()));
+        driver.submit(old.begin(&text.to_owned()).expect("it can be stored"));
+
+        let recovered = Driver::recover(config(script::<char, ()>(false).plan()), driver.wal);
+        assert_eq!(recovered.is_ok(), starts, "{text}");
+    }
+}
+
 #[test]
 fn fields_may_be_renamed_and_widened() {
     for is_indexed in [false, true] {

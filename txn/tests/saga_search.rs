@@ -1,6 +1,6 @@
 //! A random search on a real saga executor, aimed at faults that need several coincidences.
 //!
-//! Each run draws a fixed plan, a generated plan and a script, which share the names of their steps. Requests and
+//! Each run draws a fixed plan, a generated plan and a script with JSON or postcard, which share the names of their steps. Requests and
 //! reports are late, lost and repeated, and services stay down. Clients cancel, an operator settles and completes calls,
 //! and some commands are invalid. The node is woken late, takes checkpoints, and crashes even within a step. Each
 //! restart draws new settings, and may change a plan.
@@ -11,6 +11,7 @@
 #![expect(clippy::panic, reason = "all of this module is one test")]
 
 mod design;
+mod format;
 mod marks;
 mod model;
 mod operator;

@@ -19,9 +19,13 @@ mod tests {
     pub(crate) mod generated;
     pub(crate) mod give_up_search;
     pub(crate) mod idempotency;
+    pub(crate) mod json_deployments;
+    pub(crate) mod json_values;
     pub(crate) mod late;
     pub(crate) mod limits;
     pub(crate) mod lost_participant;
+    pub(crate) mod misread_values;
+    pub(crate) mod other_scripts;
     pub(crate) mod outcomes;
     pub(crate) mod overload;
     pub(crate) mod participant_down;

@@ -12,6 +12,7 @@ use bytes::Bytes;
 use quorate_machine::{OutboxOf, Tag, Time};
 
 use super::{
+    decoder::Decoder,
     event::{Key, Refusal, Report},
     executor::{Event, Executor, OpenCall, Run},
     open::{AfterSync, Open, Shared, number},
@@ -108,6 +109,13 @@ impl Call {
     }
 }
 
+/// What `Script::complete` says about a result.
+pub(super) struct Completion {
+    pub(super) step: &'static str,
+    /// The type that was encoded.
+    pub(super) given: Decoder,
+}
+
 impl Open {
     pub(super) fn key(&self, step: usize, undo: bool) -> Key {
         Key { saga: self.name, step: number(step), undo }
@@ -126,7 +134,28 @@ impl Open {
 
     /// Whether this result of an open call has the type of its step. That of a compensation is not stored.
     pub(super) fn decodes_result(&self, key: Key, result: &[u8]) -> bool {
-        key.undo || self.compiled.plan.steps()[key.step as usize].decoder.accepts(result)
+        key.undo || self.compiled.plan.steps()[key.step as usize].decoder.check(result).is_ok()
+    }
+
+    /// Checks a result from `Script::complete`. A key does not show its plan, so another script may have encoded it.
+    pub(super) fn check_completion(
+        &self,
+        key: Key,
+        completion: &Completion,
+        result: &[u8],
+    ) -> Result<(), Refusal> {
+        let plan = &self.compiled.plan;
+        let step = &plan.steps()[key.step as usize];
+        if completion.step != step.name {
+            return Err(Refusal::OtherCall);
+        }
+
+        // The result of a compensation is ignored, so its type does not matter.
+        let decoder = if key.undo { Decoder::ANY } else { step.decoder };
+        if !decoder.reads_like(completion.given, plan.format, result) {
+            return Err(Refusal::InvalidResult);
+        }
+        Ok(())
     }
 
     pub(super) fn open_calls(&self) -> impl Iterator<Item = OpenCall> {

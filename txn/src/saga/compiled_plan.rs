@@ -1,9 +1,9 @@
 //! A valid plan, prepared for its sagas.
 
-use alloc::{collections::BTreeMap, vec::Vec};
+use alloc::{collections::BTreeMap, sync::Arc, vec::Vec};
 use core::hash::{Hash, Hasher};
 
-use super::plan::Plan;
+use super::plan::{Plan, PlanError};
 
 /// The sagas of a fixed plan share one. A saga with a generated plan has its own, which is freed when it
 /// ends.
@@ -27,6 +27,14 @@ impl CompiledPlan {
             positions.sort_unstable_by_key(|position| plan.steps()[*position].index);
         }
         Self { fingerprint: plan.fingerprint(), limits: lowest_limits(&plan), named, plan }
+    }
+
+    /// The plan of a saga with this input.
+    pub(super) fn for_input(self: &Arc<Self>, input: &[u8]) -> Result<Arc<Self>, PlanError> {
+        match self.plan.generate(input)? {
+            Some(plan) => Ok(Arc::new(Self::new(plan))),
+            None => Ok(Arc::clone(self)),
+        }
     }
 
     /// The steps whose results this one takes.

@@ -1,130 +1,190 @@
 //! A hash of a value as serde sees it, to check that a value survives being stored.
 //!
-//! postcard stores no field names. If `skip_serializing_if` omits a field, the following bytes are read in its
-//! place, which can give another valid value with the very same bytes. And equal values can have different
-//! bytes, because each `HashMap` has its own order. So the digest includes the names of fields, and ignores
-//! the order of collections.
+//! The stored bytes cannot show that. Different values can have the same ones: `None` and `Some(None)` in JSON, or in
+//! postcard, a struct with an omitted field and what its bytes are read as. And equal values can have different bytes,
+//! because each `HashMap` has its own order. So the digest includes the names of types and fields, and ignores the order
+//! of collections.
+//!
+//! The methods that are not generic have `#[inline]`, because the caller's crate calls them for each element.
 
-use core::hash::{BuildHasher, Hash};
+use core::{
+    fmt::Display,
+    hash::{BuildHasher, Hash},
+};
 
 use foldhash::quality::FixedState;
-use postcard::{Error, Result};
 use serde::{Serialize, Serializer, ser};
+use thiserror::Error;
 
-/// The digest of a value. It is never stored, and may differ between platforms.
-pub(super) fn digest<T: Serialize>(value: &T) -> Result<u64> {
-    Digest::<true>::of(value)
+type Result<T> = core::result::Result<T, DigestError>;
+type Name = &'static str;
+
+/// The digest of a value that has at most `depth_max` levels. It is never stored, and may differ between platforms.
+pub(super) fn digest<T: Serialize + ?Sized>(value: &T, depth_max: usize) -> Result<u64> {
+    value.serialize(Digest { levels_left: depth_max })
 }
 
-/// Whether `skip_serializing_if` omits a named field anywhere in this value.
-pub(super) fn omits_field<T: Serialize>(value: &T) -> bool {
-    Digest::<false>::of(value).is_err()
+#[derive(Debug, PartialEq, Eq, Error)]
+pub(super) enum DigestError {
+    #[error("the value is nested too deeply")]
+    TooDeep,
+    #[error("the value cannot be serialized")]
+    Rejected,
+}
+
+impl ser::Error for DigestError {
+    fn custom<T: Display>(_: T) -> Self {
+        Self::Rejected
+    }
 }
 
 fn hash(value: impl Hash) -> u64 {
     FixedState::default().hash_one(value)
 }
 
-#[derive(Default)]
-struct Digest<const MAY_OMIT: bool> {
-    /// The digest of the fields or elements so far.
+#[derive(Clone, Copy)]
+struct Digest {
+    levels_left: usize,
+}
+
+/// A value with fields or elements.
+struct Compound {
+    /// Computes their digests.
+    inner: Digest,
+    /// The digest of those so far.
     state: u64,
     /// The digest of the key whose value comes next.
     key: u64,
 }
 
-impl<const MAY_OMIT: bool> Digest<MAY_OMIT> {
-    fn of<T: Serialize + ?Sized>(value: &T) -> Result<u64> {
-        value.serialize(Self::default())
+impl Digest {
+    /// Begins a value that has others within it.
+    fn open(self, head: impl Hash) -> Result<Compound> {
+        Ok(Compound { inner: self.descend()?, state: hash(head), key: 0 })
     }
 
+    fn wrap<T: Serialize + ?Sized>(self, head: impl Hash, value: &T) -> Result<u64> {
+        Ok(hash((head, value.serialize(self.descend()?)?)))
+    }
+
+    #[inline]
+    fn descend(self) -> Result<Self> {
+        let levels_left = self.levels_left.checked_sub(1).ok_or(DigestError::TooDeep)?;
+        Ok(Self { levels_left })
+    }
+}
+
+impl Compound {
     fn add_field<T: Serialize + ?Sized>(&mut self, name: &str, value: &T) -> Result<()> {
-        self.state = hash((self.state, name, Self::of(value)?));
+        self.state = hash((self.state, name, value.serialize(self.inner)?));
         Ok(())
     }
 
     fn add_element<T: Serialize + ?Sized>(&mut self, value: &T) -> Result<()> {
-        self.state = self.state.wrapping_add(hash((self.key, Self::of(value)?)));
+        self.state = self.state.wrapping_add(value.serialize(self.inner)?);
         Ok(())
     }
 }
 
-/// Methods that hash an expression of their arguments, and return the hash or a `Digest` that starts with it.
-macro_rules! methods {
-    ($($method:ident($($name:tt: $type:ty),*) -> $output:ty = $hashed:expr;)*) => {$(
-        fn $method(self, $($name: $type),*) -> Result<$output> {
-            Ok(hash($hashed).into())
+/// Methods that hash a number for the type, and an expression of their arguments.
+macro_rules! primitives {
+    ($($number:literal $method:ident($($name:tt: $type:ty),*) = $hashed:expr;)*) => {$(
+        #[inline]
+        fn $method(self, $($name: $type),*) -> Result<u64> {
+            Ok(hash($hashed) ^ $number)
         }
     )*};
 }
 
-impl<const MAY_OMIT: bool> From<u64> for Digest<MAY_OMIT> {
-    fn from(state: u64) -> Self {
-        Self { state, key: 0 }
-    }
-}
-
-type Name = &'static str;
-
-impl<const MAY_OMIT: bool> Serializer for Digest<MAY_OMIT> {
+impl Serializer for Digest {
     type Ok = u64;
-    type Error = Error;
-    type SerializeSeq = Self;
-    type SerializeTuple = Self;
-    type SerializeTupleStruct = Self;
-    type SerializeTupleVariant = Self;
-    type SerializeMap = Self;
-    type SerializeStruct = Self;
-    type SerializeStructVariant = Self;
+    type Error = DigestError;
+    type SerializeSeq = Compound;
+    type SerializeTuple = Compound;
+    type SerializeTupleStruct = Compound;
+    type SerializeTupleVariant = Compound;
+    type SerializeMap = Compound;
+    type SerializeStruct = Compound;
+    type SerializeStructVariant = Compound;
 
-    methods! {
-        serialize_bool(value: bool) -> u64 = value;
-        serialize_u8(value: u8) -> u64 = value;
-        serialize_u16(value: u16) -> u64 = value;
-        serialize_u32(value: u32) -> u64 = value;
-        serialize_u64(value: u64) -> u64 = value;
-        serialize_u128(value: u128) -> u64 = value;
-        serialize_i8(value: i8) -> u64 = value;
-        serialize_i16(value: i16) -> u64 = value;
-        serialize_i32(value: i32) -> u64 = value;
-        serialize_i64(value: i64) -> u64 = value;
-        serialize_i128(value: i128) -> u64 = value;
-        serialize_f32(value: f32) -> u64 = value.to_bits();
-        serialize_f64(value: f64) -> u64 = value.to_bits();
-        serialize_char(value: char) -> u64 = value;
-        serialize_str(value: &str) -> u64 = value;
-        serialize_bytes(value: &[u8]) -> u64 = value;
-        serialize_none() -> u64 = 0;
-        serialize_unit() -> u64 = 0;
-        serialize_unit_struct(_: Name) -> u64 = 0;
-        serialize_unit_variant(_: Name, variant: u32, _: Name) -> u64 = variant;
-        serialize_seq(_: Option<usize>) -> Self = 0;
-        serialize_map(_: Option<usize>) -> Self = 0;
-        serialize_tuple(_: usize) -> Self = 0;
-        serialize_tuple_struct(_: Name, _: usize) -> Self = 0;
-        serialize_tuple_variant(_: Name, variant: u32, _: Name, _: usize) -> Self = variant;
-        serialize_struct(_: Name, _: usize) -> Self = 0;
-        serialize_struct_variant(_: Name, variant: u32, _: Name, _: usize) -> Self = variant;
+    primitives! {
+        0 serialize_u8(value: u8) = value;
+        1 serialize_u16(value: u16) = value;
+        2 serialize_u32(value: u32) = value;
+        3 serialize_u64(value: u64) = value;
+        4 serialize_u128(value: u128) = value;
+        5 serialize_i8(value: i8) = value;
+        6 serialize_i16(value: i16) = value;
+        7 serialize_i32(value: i32) = value;
+        8 serialize_i64(value: i64) = value;
+        9 serialize_i128(value: i128) = value;
+        10 serialize_f32(value: f32) = value.to_bits();
+        11 serialize_f64(value: f64) = value.to_bits();
+        12 serialize_bool(value: bool) = value;
+        13 serialize_char(value: char) = value;
+        14 serialize_str(value: &str) = value;
+        15 serialize_bytes(value: &[u8]) = value;
+        16 serialize_none() = ();
+        17 serialize_unit() = ();
+        18 serialize_unit_struct(name: Name) = name;
+        19 serialize_unit_variant(name: Name, variant: u32, _: Name) = (name, variant);
     }
 
     fn serialize_some<T: Serialize + ?Sized>(self, value: &T) -> Result<u64> {
-        Ok(hash((1, Self::of(value)?)))
+        self.wrap("Some", value)
     }
 
-    fn serialize_newtype_struct<T: Serialize + ?Sized>(self, _: Name, value: &T) -> Result<u64> {
-        Self::of(value)
+    fn serialize_newtype_struct<T: Serialize + ?Sized>(self, name: Name, value: &T) -> Result<u64> {
+        self.wrap(name, value)
     }
 
     fn serialize_newtype_variant<T: Serialize + ?Sized>(
         self,
-        _: Name,
+        name: Name,
         variant: u32,
         _: Name,
         value: &T,
     ) -> Result<u64> {
-        Ok(hash((variant, Self::of(value)?)))
+        self.wrap((name, variant), value)
     }
 
+    #[inline]
+    fn serialize_seq(self, _: Option<usize>) -> Result<Compound> {
+        self.open("[]")
+    }
+
+    #[inline]
+    fn serialize_map(self, _: Option<usize>) -> Result<Compound> {
+        self.open("{}")
+    }
+
+    #[inline]
+    fn serialize_tuple(self, _: usize) -> Result<Compound> {
+        self.open("()")
+    }
+
+    #[inline]
+    fn serialize_tuple_struct(self, name: Name, _: usize) -> Result<Compound> {
+        self.open(name)
+    }
+
+    #[inline]
+    fn serialize_struct(self, name: Name, _: usize) -> Result<Compound> {
+        self.open(name)
+    }
+
+    /// As in JSON, the variant is one level, and its fields are another.
+    #[inline]
+    fn serialize_tuple_variant(self, name: Name, variant: u32, _: Name, _: usize) -> Result<Compound> {
+        self.descend()?.open((name, variant))
+    }
+
+    #[inline]
+    fn serialize_struct_variant(self, name: Name, variant: u32, _: Name, _: usize) -> Result<Compound> {
+        self.descend()?.open((name, variant))
+    }
+
+    /// postcard stores the compact form of a value. For JSON, it also reveals what the form for people omits.
     fn is_human_readable(&self) -> bool {
         false
     }
@@ -133,20 +193,17 @@ impl<const MAY_OMIT: bool> Serializer for Digest<MAY_OMIT> {
 /// Implements the traits of compound values, which differ in the method that adds a field or an element.
 macro_rules! compounds {
     ($($trait:ident::$method:ident($($name:ident)?) = $add:ident($($argument:expr)?);)*) => {$(
-        impl<const MAY_OMIT: bool> ser::$trait for Digest<MAY_OMIT> {
+        impl ser::$trait for Compound {
             type Ok = u64;
-            type Error = Error;
+            type Error = DigestError;
 
             fn $method<T: Serialize + ?Sized>(&mut self, $($name: Name,)? value: &T) -> Result<()> {
                 self.$add($($argument,)? value)
             }
 
-            $(fn skip_field(&mut self, $name: Name) -> Result<()> {
-                if MAY_OMIT { Ok(()) } else { Err(ser::Error::custom($name)) }
-            })?
-
+            #[inline]
             fn end(self) -> Result<u64> {
-                Ok(self.state)
+                Ok(hash(self.state))
             }
         }
     )*};
@@ -161,20 +218,22 @@ compounds! {
     SerializeStructVariant::serialize_field(name) = add_field(name);
 }
 
-impl<const MAY_OMIT: bool> ser::SerializeMap for Digest<MAY_OMIT> {
+impl ser::SerializeMap for Compound {
     type Ok = u64;
-    type Error = Error;
+    type Error = DigestError;
 
     fn serialize_key<T: Serialize + ?Sized>(&mut self, key: &T) -> Result<()> {
-        self.key = Self::of(key)?;
+        self.key = key.serialize(self.inner)?;
         Ok(())
     }
 
     fn serialize_value<T: Serialize + ?Sized>(&mut self, value: &T) -> Result<()> {
-        self.add_element(value)
+        self.state = self.state.wrapping_add(hash((self.key, value.serialize(self.inner)?)));
+        Ok(())
     }
 
+    #[inline]
     fn end(self) -> Result<u64> {
-        Ok(self.state)
+        Ok(hash(self.state))
     }
 }

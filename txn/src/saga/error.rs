@@ -4,10 +4,10 @@ use alloc::string::String;
 
 use thiserror::Error;
 
-use super::event::Saga;
 #[cfg(feature = "serde")]
 pub use super::script::{DataError, ResultError};
 pub use super::{config::ConfigError, plan::PlanError, record::RecordError};
+use super::{decoder::Mismatch, event::Saga};
 
 /// Why a node cannot be recovered.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
@@ -20,8 +20,9 @@ pub enum RecoverError {
     #[error(transparent)]
     Record(#[from] RecordError),
     /// An open saga has a plan that the configuration lacks, that has changed, or that is now generated
-    /// differently from the saga's input. Or the types of a script can no longer decode the saga's input or one
-    /// of its results. Keep the old plan under its name until its sagas have ended.
+    /// differently from the saga's input. Or the types of a script with postcard can no longer decode the saga's input
+    /// or one of its results; with JSON, that is another error, whose message names the field. Keep the old plan under
+    /// its name until its sagas have ended.
     #[error("saga {saga} follows plan {plan}, which has changed or is gone")]
     PlanChanged {
         /// The saga.
@@ -29,4 +30,25 @@ pub enum RecoverError {
         /// The name of its plan.
         plan: String,
     },
+    /// The types of a script with JSON cannot read a value of an open saga, or would drop a part of it.
+    #[doc(hidden)]
+    #[error("saga {saga} follows plan {plan}, whose types do not fit {problem}")]
+    #[non_exhaustive]
+    TypeChanged {
+        /// The saga.
+        saga: Saga,
+        /// The name of its plan.
+        plan: String,
+        /// The value, and what is wrong with it.
+        problem: String,
+    },
+}
+
+impl RecoverError {
+    pub(super) fn changed(saga: Saga, plan: String, mismatch: Mismatch) -> Self {
+        match mismatch.problem {
+            Some(problem) => Self::TypeChanged { saga, plan, problem },
+            None => Self::PlanChanged { saga, plan },
+        }
+    }
 }

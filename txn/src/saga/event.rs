@@ -132,7 +132,7 @@ pub enum Refusal {
     /// The saga cannot be cancelled: its pivot may have been called, or its last step is done.
     #[error("it is too late to cancel the saga")]
     TooLate,
-    /// The result is encoded for another type than its step of a script returns.
+    /// The result is encoded for another type than its step of a script returns, or in another format.
     #[error("the result does not have the type of its step")]
     InvalidResult,
     /// `Script::complete` was given a key that belongs to another step.

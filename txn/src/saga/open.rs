@@ -202,7 +202,8 @@ impl Open {
             let result = self.steps[position].end.result()?;
             Some(Entry { step: step.name, index: step.index, result: result.clone() })
         };
-        Results { plan: self.compiled.plan.name(), entries: steps.filter_map(entry).collect() }
+        let plan = &self.compiled.plan;
+        Results { plan: plan.name(), format: plan.format, entries: steps.filter_map(entry).collect() }
     }
 
     /// Only for a saga that has ended.

@@ -7,6 +7,7 @@ use quorate_machine::OutboxOf;
 use super::{
     call::{Call, State},
     compiled_plan::CompiledPlan,
+    decoder::Mismatch,
     event::Saga,
     executor::{Executor, Failure},
     open::{Open, Progress, Shared},
@@ -15,15 +16,13 @@ use super::{
 };
 
 impl Open {
-    /// Rebuilds a saga from its records. Returns `None` if they do not fit the steps or the types of the plan.
-    pub(super) fn recovered(name: Saga, compiled: Arc<CompiledPlan>, kept: Kept) -> Option<Self> {
+    /// Rebuilds a saga from its records. They must fit the steps and the types of the plan.
+    pub(super) fn recovered(name: Saga, compiled: Arc<CompiledPlan>, kept: Kept) -> Result<Self, Mismatch> {
         let plan = &compiled.plan;
         if compiled.fingerprint != kept.fingerprint || kept.steps.len() > plan.steps().len() {
-            return None;
+            return Err(Mismatch::default());
         }
-        if !decodes_results(plan, &kept.steps) {
-            return None;
-        }
+        check_results(plan, &kept.steps)?;
 
         let failed = kept.steps.iter().position(|end| *end == End::Failed);
         let is_compensating =
@@ -43,7 +42,7 @@ impl Open {
         };
         let mut saga = Self { steps, stage, outstanding, failure, is_compensating, ..saga };
         saga.restore_calls();
-        Some(saga)
+        Ok(saga)
     }
 
     /// Restores the calls that may have been open, so that queries show them even before the first step.
@@ -113,9 +112,13 @@ impl Open {
     }
 }
 
-fn decodes_results(plan: &Plan, ends: &[End]) -> bool {
-    let mut steps = plan.steps().iter().zip(ends);
-    steps.all(|(step, end)| end.result().is_none_or(|result| step.decoder.accepts(result)))
+fn check_results(plan: &Plan, ends: &[End]) -> Result<(), Mismatch> {
+    for (step, end) in plan.steps().iter().zip(ends) {
+        let Some(result) = end.result() else { continue };
+        let checked = step.decoder.check(result);
+        checked.map_err(|mismatch| mismatch.of(format_args!("the result of step {}", step.name)))?;
+    }
+    Ok(())
 }
 
 /// The stage of a recovered saga: the last one that has a recorded step, or the next one if all steps so far

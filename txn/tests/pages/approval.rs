@@ -49,7 +49,7 @@ async fn charge(_: Requests, job: Job<Order, String>) -> Result<String, NotDone>
 }
 
 fn script() -> Script<Requests, Order> {
-    Script::new("order")
+    Script::json("order")
         .stage([Act::undoable("approval", ask, withdraw).call_timeout(3 * DAY).attempts_max(u32::MAX)])
         .stage([Act::pivot("charge", charge).takes("approval")])
 }

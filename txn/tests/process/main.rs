@@ -1,4 +1,4 @@
-//! Runs `examples/durable_saga.rs` and a program with several versions as processes, and kills them.
+//! Runs `examples/durable_saga.rs` and programs with several versions as processes, and kills them.
 #![allow(clippy::unwrap_used, reason = "a test fails by a panic")]
 
 use std::{fs, io::Write, path::Path, process::ExitCode};
@@ -7,11 +7,14 @@ use quorate_sim::harness::{Process, child, run_if_child, run_tests, test};
 
 #[path = "../../examples/durable_saga.rs"]
 mod example;
+mod payments;
+mod program;
 mod upgrades;
 
 fn main() -> ExitCode {
     run_if_child("example", |_| example::main());
     run_if_child("orders", upgrades::serve);
+    run_if_child("payments", payments::serve);
     run_tests!([
         test("a_cancellation_survives_a_kill", || with_wal(a_cancellation_survives_a_kill)),
         test("a_saga_completes_despite_torn_writes_and_bad_input", || with_wal(a_saga_completes)),
@@ -24,6 +27,10 @@ fn main() -> ExitCode {
         test("a_start_keeps_the_owner", || with_wal(a_start_keeps_the_owner)).ignored(),
         test("sagas_survive_a_compatible_upgrade", || with_wal(upgrades::sagas_survive_a_compatible_upgrade)),
         test("sagas_survive_a_rejected_upgrade", || with_wal(upgrades::sagas_survive_a_rejected_upgrade)),
+        test("json_survives_a_kill_and_new_types", || with_wal(payments::json_survives_a_kill_and_new_types)),
+        test("a_rollback_that_would_drop_a_field_is_rejected", || {
+            with_wal(payments::a_rollback_that_would_drop_a_field_is_rejected);
+        }),
     ])
 }
 

@@ -1,21 +1,13 @@
 //! A program with three versions of a script, which is killed and upgraded in the middle of its sagas.
 #![allow(clippy::print_stdout, reason = "the child process reports on its standard output")]
 
-use std::{
-    error::Error,
-    fs,
-    io::{Write, stdin},
-    path::Path,
-    time::Duration,
-};
+use std::{error::Error, fs, path::Path, time::Duration};
 
 use quorate_sim::harness::{Process, child};
-use quorate_txn::saga::executor::{
-    Act, Command, Config, Durable, Effect, Event, Executor, Job, NodeId, NotDone, Script, Stepper, Time,
-};
+use quorate_txn::saga::executor::{Act, Command, Job, NotDone, Run, Script};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
-use crate::example::open_wal;
+use crate::program::{ask, drive, expect};
 
 #[derive(Debug, Serialize, Deserialize)]
 struct Order {
@@ -50,7 +42,7 @@ where
         .stage([Act::pivot("charge", charge).takes("approval")])
 }
 
-/// The child process. Its clock stands still, so nothing times out or is retried.
+/// The child process.
 pub(crate) fn serve(arguments: &[&str]) -> Result<(), Box<dyn Error>> {
     let [version, path] = arguments else { return Err("usage: VERSION WAL".into()) };
     let days = if *version == "first" { 3 } else { 5 };
@@ -63,61 +55,15 @@ pub(crate) fn serve(arguments: &[&str]) -> Result<(), Box<dyn Error>> {
         _ => vec![script::<OrderWithCoupon>("order", timeout).plan()],
     };
 
-    let (mut wal, image) = open_wal(Path::new(path))?;
-    let config = Config { attempts_max: 1, ..Config::new(NodeId(1), plans) };
-    let now = Time::ZERO;
-    let mut node = Stepper::new(Executor::recover(config, image, 0, now).map_err(|error| error.to_string())?);
-
-    let mut lines = stdin().lines();
-    loop {
-        while let Some(effect) = node.poll(now) {
-            match effect {
-                Effect::Persist { ticket, record } => {
-                    wal.file.write_all((serde_json::to_string(&record)? + "\n").as_bytes())?;
-                    if let Some(ticket) = ticket {
-                        wal.file.sync_data()?;
-                        node.persisted(now, ticket);
-                    }
-                }
-                Effect::Emit(Event::Run(run)) if run.plan == "order" => {
-                    node.submit(now, old.execute_now((), &run));
-                }
-                Effect::Emit(Event::Run(run)) => {
-                    node.submit(now, new.execute_now((), &run));
-                }
-                Effect::Emit(Event::Stuck { key }) => println!("{key} is stuck"),
-                Effect::Emit(Event::Ended { saga, outcome, .. }) => {
-                    println!("{saga} ended: {}", outcome.is_ok());
-                }
-                Effect::Emit(Event::Rejected { error, .. }) => return Err(error.to_string().into()),
-                Effect::Emit(_) | Effect::Send { .. } => {}
-            }
-        }
-        println!("{} open", node.machine().open());
-
-        let Some(line) = lines.next().transpose()? else { return Ok(()) };
-        let command = match line.split_once(' ').ok_or("no argument")? {
-            ("order", cents) => old.begin(&Order { cents: cents.parse()? })?,
-            ("order-2", cents) => new.begin(&OrderWithCoupon { cents: cents.parse()?, coupon: None })?,
-            ("approve", key) => old.complete(key.parse()?, "approval", &"ann".to_owned())?,
-            ("cancel", saga) => Command::Cancel { saga: saga.parse()? },
-            (_, key) => Command::Settle { key: key.parse()? },
-        };
-        node.submit(now, command);
-    }
-}
-
-#[track_caller]
-fn expect(process: &Process, lines: &[&str]) {
-    for line in lines {
-        assert_eq!(process.line(), *line);
-    }
-}
-
-#[track_caller]
-fn ask(process: &Process, command: &str, lines: &[&str]) {
-    process.send(command);
-    expect(process, lines);
+    let execute =
+        |run: &Run| if run.plan == "order" { old.execute_now((), run) } else { new.execute_now((), run) };
+    drive(path, plans, execute, |verb, argument| match verb {
+        "order" => Ok(old.begin(&Order { cents: argument.parse()? })?),
+        "order-2" => Ok(new.begin(&OrderWithCoupon { cents: argument.parse()?, coupon: None })?),
+        "approve" => Ok(old.complete(argument.parse()?, "approval", &"ann".to_owned())?),
+        "cancel" => Ok(Command::Cancel { saga: argument.parse()? }),
+        _ => Ok(Command::Settle { key: argument.parse()? }),
+    })
 }
 
 /// Kills the first version while two sagas wait for their approvals, and one is stuck.

@@ -5,18 +5,20 @@ use core::time::Duration;
 use quorate_machine::Rng;
 use quorate_sim::harness::pick;
 use quorate_txn::saga::executor::{Bytes, Plan};
-use serde::{Deserialize, Serialize, de::DeserializeOwned};
+use serde::{Deserialize, Serialize};
 
-use super::{below, one_in};
+use super::{below, format::Format, one_in};
 
 /// All plans take the names of their steps from here.
 pub(super) const NAMES: [&str; 12] = ["a", "b", "c", "d", "e", "f", "g", "h", "i", "j", "k", "l"];
 
-/// The input of a saga.
+/// The input of a saga. Its JSON needs these short names to fit the limit of the search.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Order {
     /// The number of steps of each indexed act.
+    #[serde(rename = "w")]
     pub(super) width: u32,
+    #[serde(rename = "c")]
     pub(super) customer: u8,
 }
 
@@ -72,19 +74,11 @@ pub(super) struct StepSpec {
 pub(super) struct Design {
     pub(super) name: &'static str,
     pub(super) form: Form,
+    /// Only a script can have another one than postcard.
+    pub(super) format: Format,
     pub(super) stages: Vec<Vec<ActSpec>>,
     /// Unless a script numbers the steps of an act, their indexes may descend.
     pub(super) descends: bool,
-}
-
-/// The value that has exactly these bytes.
-pub(super) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Option<T> {
-    let (value, rest) = postcard::take_from_bytes(bytes).ok()?;
-    rest.is_empty().then_some(value)
-}
-
-pub(super) fn encode(value: &impl Serialize) -> Vec<u8> {
-    postcard::to_allocvec(value).expect("postcard can write numbers")
 }
 
 impl Settings {
@@ -125,7 +119,8 @@ impl Design {
             kinds.extend(vec![Kind::Surely; below(rng, 3)]);
         }
 
-        let mut design = Self { name, form, stages: Vec::new(), descends: one_in(rng, 2) };
+        let format = if form == Form::Script && one_in(rng, 2) { Format::Json } else { Format::Postcard };
+        let mut design = Self { name, form, format, stages: Vec::new(), descends: one_in(rng, 2) };
         for kind in kinds {
             design.add_stage(kind, rng);
             if kind != Kind::Pivot && design.acts().count() < 6 && one_in(rng, 2) {
@@ -173,8 +168,8 @@ impl Design {
         }
     }
 
-    /// Usually adds, removes, renames or moves a step, or changes its kind, its `takes` or its indexes. The plan stays
-    /// valid.
+    /// Usually adds, removes, renames or moves a step, or changes its kind, its `takes`, its indexes or the format. The plan
+    /// stays valid.
     pub(super) fn change_steps(&mut self, rng: &mut Rng) {
         let acts = self.acts().count();
         let last = self.stages.len() - 1;
@@ -182,7 +177,7 @@ impl Design {
         let is_alone = self.stages[last].len() == 1;
         let stage = below(rng, self.stages.len());
 
-        match rng.below(9) {
+        match rng.below(10) {
             0 if acts < 10 && last_kind == Kind::Undoable => self.add_stage(Kind::Undoable, rng),
             0 if acts < 10 => self.add_stage(Kind::Surely, rng),
             1 if acts > 1 => {
@@ -204,6 +199,7 @@ impl Design {
                 act.is_indexed = !act.is_indexed;
             }
             7 => self.descends = !self.descends,
+            8 if self.form == Form::Script => self.format = self.format.other(),
             _ => self.stages[stage][0].takes = self.draw_takes(stage, rng),
         }
     }
@@ -230,20 +226,21 @@ impl Design {
         if self.form != Form::Script {
             return Vec::new();
         }
-        [&(self.name.len() as u64).to_le_bytes(), self.name.as_bytes()].concat()
+        [self.format.mark(), &(self.name.len() as u64).to_le_bytes(), self.name.as_bytes()].concat()
     }
 
     pub(super) fn input(&self, order: Order) -> Bytes {
-        [self.label(), encode(&order)].concat().into()
+        [self.label(), self.format.encode(&order)].concat().into()
     }
 
     pub(super) fn order(&self, input: &[u8]) -> Option<Order> {
-        decode(input.strip_prefix(self.label().as_slice())?)
+        self.format.decode(input.strip_prefix(self.label().as_slice())?)
     }
 
     /// The steps of a saga with this input, or `None` if no saga can have it.
     pub(super) fn steps(&self, input: &[u8]) -> Option<Vec<StepSpec>> {
-        let is_typed = self.form == Form::Script && input.starts_with(&self.label());
+        let has_label = self.form == Form::Script && input.starts_with(&self.label());
+        let is_typed = has_label || self.format == Format::Json;
         if self.is_fixed() && !is_typed {
             return Some(self.expand(2));
         }

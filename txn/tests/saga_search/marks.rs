@@ -47,6 +47,9 @@ pub(super) const CHANGE_REJECTED: &str = "a node does not start with a changed p
 pub(super) const CHANGE_BEFORE_RECORD: &str = "a plan changes while a saga has no recorded step";
 pub(super) const CHANGE_ACCEPTED: &str = "a node with open sagas starts with a changed plan";
 pub(super) const TYPE_CHANGED: &str = "a script cannot decode a stored value";
+pub(super) const JSON_TUPLE: &str = "a step that takes several results as JSON is called";
+pub(super) const OTHER_FORMAT: &str = "a completion has the other format";
+pub(super) const FORMAT_CHANGED: &str = "a node does not start with the other format";
 pub(super) const ENDED_IN_OUTAGE: &str = "the last sagas end while a service stays down";
 
 pub(super) const ALL: &[&str] = &[
@@ -92,5 +95,8 @@ pub(super) const ALL: &[&str] = &[
     CHANGE_BEFORE_RECORD,
     CHANGE_ACCEPTED,
     TYPE_CHANGED,
+    JSON_TUPLE,
+    OTHER_FORMAT,
+    FORMAT_CHANGED,
     ENDED_IN_OUTAGE,
 ];

@@ -9,8 +9,8 @@ use quorate_txn::saga::{
 use super::{
     NODE, below,
     design::{Design, Form, StepSpec},
+    format::Format,
     marks, one_in,
-    worker::value_in,
     world::{Process, World},
 };
 
@@ -51,7 +51,7 @@ impl World {
         }
         for end in &mut kept.steps {
             match end {
-                End::Done(result) if value_in(result).is_some() => values.push(result),
+                End::Done(result) if design.format.value_in(result).is_some() => values.push(result),
                 _ => {}
             }
         }
@@ -61,12 +61,22 @@ impl World {
 
         let value = values.swap_remove(below(&mut self.rng, values.len()));
         let mut bytes = value.to_vec();
-        bytes.resize(pick(&mut self.rng, &[bytes.len() - 1, bytes.len() + 1]), 0);
+        if design.format == Format::Json {
+            bytes.pop();
+            bytes.extend(br#","added":1}"#); // an input gets a field, and a result is no number
+        } else {
+            bytes.resize(pick(&mut self.rng, &[bytes.len() - 1, bytes.len() + 1]), 0);
+        }
         *value = bytes.into();
 
         let started = Process::start(designs.to_vec(), &changed, self.now, &mut self.rng);
         let saga = Saga { node: NODE, number };
-        assert_eq!(started.err(), Some(RecoverError::PlanChanged { saga, plan: design.name.to_owned() }));
+        if design.format == Format::Json {
+            let error = started.err().expect("a value has changed").to_string();
+            assert!(error.starts_with(&format!("saga {saga} follows plan script, whose types")), "{error}");
+        } else {
+            assert_eq!(started.err(), Some(RecoverError::PlanChanged { saga, plan: design.name.to_owned() }));
+        }
         self.marks.insert(marks::TYPE_CHANGED);
     }
 
@@ -86,6 +96,7 @@ impl World {
             kept.plan == before.name
                 && (is_removed || !have_same_steps(before, &changed[position], &kept.input))
         });
+        let has_other_format = !is_removed && changed[position].format != before.format;
         let started = Process::start(changed, image, self.now, &mut self.rng);
         let Some((&number, kept)) = affected else {
             let process = started.expect("the change affects no open saga");
@@ -98,6 +109,9 @@ impl World {
 
         let saga = Saga { node: NODE, number };
         assert_eq!(started.err(), Some(RecoverError::PlanChanged { saga, plan: before.name.to_owned() }));
+        if has_other_format {
+            self.marks.insert(marks::FORMAT_CHANGED);
+        }
         self.marks.insert(if kept.steps.is_empty() {
             marks::CHANGE_BEFORE_RECORD
         } else {
@@ -108,6 +122,10 @@ impl World {
 }
 
 fn have_same_steps(before: &Design, after: &Design, input: &[u8]) -> bool {
+    if before.format != after.format {
+        return false;
+    }
+
     let Some(after) = after.steps(input) else { return false };
     let before = before.steps(input).expect("the saga has started");
     before.len() == after.len()

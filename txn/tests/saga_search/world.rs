@@ -69,7 +69,7 @@ impl Process {
             attempts_max: pick(rng, &[1, 1, 2, 3]),
             running_max: pick(rng, &[1, 2, 3, 4, 6, 100]),
             sagas_max: pick(rng, &[1, 3, 4, 6]),
-            data_bytes_max: 20 + below(rng, 4),
+            data_bytes_max: 36 + below(rng, 4),
             ..Config::new(NODE, workers.iter().map(|worker| worker.plan()).collect())
         };
 

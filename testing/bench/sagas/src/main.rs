@@ -14,13 +14,13 @@ use core::{
 use std::{env, error::Error};
 
 use bytes::Bytes;
-use quorate::{Calls, Workload};
+use quorate::{Calls, Format, Workload};
 use results::{Value, order};
 use rustix::time::{ClockId, clock_gettime};
 
 type Problem = Box<dyn Error + Send + Sync>;
 
-const ENTRANTS: [&str; 4] = ["spawned", "inline", "untyped", "steno"];
+const ENTRANTS: [&str; 5] = ["json", "spawned", "inline", "untyped", "steno"];
 /// The rows of the table: the result of each step, the steps of each saga, and the number of sagas.
 const ROWS: [(&str, usize, u64); 6] = [
     ("u64", 10, 1_000),
@@ -59,7 +59,7 @@ async fn print_one(entrant: &str, steps: &str, sagas: &str, result: &str) -> Res
 }
 
 async fn print_table() -> Result<(), String> {
-    println!("| result | steps in a row | {} |\n|---|---:|---:|---:|---:|---:|", ENTRANTS.join(" | "));
+    println!("| result | steps in a row | {} |\n|---|---:|---:|---:|---:|---:|---:|", ENTRANTS.join(" | "));
     for (result, steps, sagas) in ROWS {
         let mut times = ENTRANTS.map(|_| Vec::new());
         for _ in 0..ROUNDS {
@@ -72,7 +72,13 @@ async fn print_table() -> Result<(), String> {
         println!("| {result} | {steps} | {} |", cells.join(" | "));
     }
 
-    let workload = Workload { calls: Calls::Spawned, steps: 10, sagas: MANY, concurrent: MANY };
+    let workload = Workload {
+        format: Format::Postcard,
+        calls: Calls::Spawned,
+        steps: 10,
+        sagas: MANY,
+        concurrent: MANY,
+    };
     let nanos = nanos_per_step(quorate::run(&workload, &1_u64).await, workload.steps, workload.sagas);
     println!("\n{MANY} sagas of 10 steps that take turns: {nanos} ns for a spawned step");
     Ok(())
@@ -90,11 +96,12 @@ async fn measure(entrant: &str, steps: usize, sagas: u64, result: &str) -> Resul
 }
 
 async fn measure_with(entrant: &str, steps: usize, sagas: u64, value: &impl Value) -> Result<u128, String> {
-    let workload = |calls| Workload { calls, steps, sagas, concurrent: 1 };
+    let workload = |format, calls| Workload { format, calls, steps, sagas, concurrent: 1 };
     let time = match entrant {
-        "spawned" => quorate::run(&workload(Calls::Spawned), value).await,
-        "inline" => quorate::run(&workload(Calls::Inline), value).await,
-        "untyped" => quorate::run(&workload(Calls::Untyped), value).await,
+        "json" => quorate::run(&workload(Format::Json, Calls::Spawned), value).await,
+        "spawned" => quorate::run(&workload(Format::Postcard, Calls::Spawned), value).await,
+        "inline" => quorate::run(&workload(Format::Postcard, Calls::Inline), value).await,
+        "untyped" => quorate::run(&workload(Format::Postcard, Calls::Untyped), value).await,
         "steno" => steno::run(steps, sagas, value).await,
         _ => {
             return Err(format!(
@@ -127,13 +134,15 @@ fn cpu_time() -> Duration {
 
 #[cfg(test)]
 mod tests {
-    use super::{Calls, Workload, check, order, quorate, steno};
+    use super::{Calls, Format, Workload, check, order, quorate, steno};
 
     #[tokio::test]
     async fn both_crates_pass_the_check() {
         // Each run asserts the number of its steps, and the last result.
         for calls in [Calls::Spawned, Calls::Inline, Calls::Untyped] {
-            quorate::run(&Workload { calls, steps: 3, sagas: 4, concurrent: 2 }, &order()).await;
+            for format in [Format::Json, Format::Postcard] {
+                quorate::run(&Workload { format, calls, steps: 3, sagas: 4, concurrent: 2 }, &order()).await;
+            }
         }
         steno::run(3, 4, &order()).await;
     }

@@ -23,8 +23,16 @@ pub(crate) enum Calls {
     Untyped,
 }
 
+/// How a script stores its values.
+#[derive(Clone, Copy)]
+pub(crate) enum Format {
+    Json,
+    Postcard,
+}
+
 /// Sagas to run.
 pub(crate) struct Workload {
+    pub(crate) format: Format,
     pub(crate) calls: Calls,
     /// The number of sequential steps of each saga.
     pub(crate) steps: usize,
@@ -35,7 +43,7 @@ pub(crate) struct Workload {
 
 /// Runs sagas whose steps pass `value` on, and returns the time for it.
 pub(crate) async fn run<T: Value>(workload: &Workload, value: &T) -> Duration {
-    let (script, last_step) = script(workload.steps, value.clone());
+    let (script, last_step) = script(workload.format, workload.steps, value.clone());
     let config = Config { running_max: usize::MAX, ..Config::new(NodeId(1), vec![script.plan()]) };
     let executor = Executor::recover(config, Image::default(), 1, Time::ZERO).expect("a good configuration");
     let node = Stepper::new(executor);
@@ -72,13 +80,18 @@ pub(crate) async fn run<T: Value>(workload: &Workload, value: &T) -> Duration {
 }
 
 /// A sequence of steps, and the name of the last. Each takes the result of the previous one, and returns it.
-fn script<T: Value>(steps: usize, value: T) -> (Script<(), ()>, &'static str) {
+fn script<T: Value>(format: Format, steps: usize, value: T) -> (Script<(), ()>, &'static str) {
     let first = move |(), _: Job<()>| ready(Ok(value.clone()));
     let next = |(), job: Job<(), T>| async move { Ok(job.takes) };
     let undo = |(), _: Job<(), Option<T>>| async { Ok(()) };
 
+    let empty = match format {
+        Format::Json => Script::json("long"),
+        Format::Postcard => Script::new("long"),
+    };
+
     let mut previous = "0";
-    let mut script = Script::new("long").stage([Act::undoable(previous, first, undo)]);
+    let mut script = empty.stage([Act::undoable(previous, first, undo)]);
     for number in 1..steps {
         let name: &'static str = number.to_string().leak();
         script = script.stage([Act::undoable(name, next, undo).takes(previous)]);

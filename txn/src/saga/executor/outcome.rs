@@ -3,6 +3,8 @@ use alloc::{format, string::String, vec::Vec};
 use bytes::Bytes;
 use thiserror::Error;
 
+use crate::saga::format::Format;
+
 /// How a saga ended: all its steps are done, or all that may have taken effect are compensated.
 pub type Outcome = Result<Results, Failure>;
 
@@ -13,6 +15,7 @@ pub type Outcome = Result<Results, Failure>;
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Results {
     pub(crate) plan: &'static str,
+    pub(crate) format: Format,
     /// Entries with the same name are adjacent and sorted by index. They occur twice if a step takes that
     /// name twice.
     pub(crate) entries: Vec<Entry>,

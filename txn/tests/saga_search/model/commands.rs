@@ -6,7 +6,7 @@ use quorate_txn::saga::{
 };
 
 use super::{
-    super::{marks, worker::value_in},
+    super::marks,
     Due, Model,
     call::{Call, State},
     saga::{OpenSaga, Phase},
@@ -110,16 +110,19 @@ impl Model {
     ) -> Result<Option<Deferred>, Refusal> {
         self.check_reportable(key)?;
         let step = key.step as usize;
+        let OpenSaga { is_script, format, .. } = self.sagas[&key.saga.number];
         if let Report::Done(result) = report {
             self.check_size(result)?;
-            let is_typed = self.sagas[&key.saga.number].is_script && !key.undo && result.starts_with(&[1]);
-            if is_typed && value_in(result).is_none() {
+            if is_script && !key.undo && !format.accepts(result) {
                 return self.reject(marks::INVALID_RESULT, Refusal::InvalidResult);
             }
         }
         if let Some(name) = name {
             if name != self.sagas[&key.saga.number].steps[step].name {
                 return self.reject(marks::OTHER_CALL, Refusal::OtherCall);
+            }
+            if matches!(report, Report::Done(result) if !result.starts_with(&[format.tag()])) {
+                return self.reject(marks::OTHER_FORMAT, Refusal::InvalidResult);
             }
             self.cx.mark(marks::COMPLETION);
         }

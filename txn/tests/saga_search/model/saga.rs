@@ -8,6 +8,7 @@ use quorate_txn::saga::{
 };
 
 use super::{
+    super::format::Format,
     super::{
         NODE,
         design::{Design, Form, Kind, NAMES, StepSpec},
@@ -22,6 +23,7 @@ pub(super) struct OpenSaga {
     pub(super) id: Saga,
     pub(super) plan: &'static str,
     pub(super) is_script: bool,
+    pub(super) format: Format,
     pub(super) input: Bytes,
     pub(super) steps: Vec<StepSpec>,
     /// For each of the steps.
@@ -65,6 +67,7 @@ impl OpenSaga {
             id: Saga { node: NODE, number },
             plan: design.name,
             is_script: design.form == Form::Script,
+            format: design.format,
             input: input.clone(),
             ends: vec![End::Open; steps.len()],
             steps,

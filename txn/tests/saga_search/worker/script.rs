@@ -11,13 +11,11 @@ use quorate_txn::saga::{
 };
 use serde::{Serialize, de::DeserializeOwned};
 
-use super::{
-    super::{
-        design::{ActSpec, Design, Kind, Order, encode},
-        marks::{self, Marks},
-        services::Answer,
-    },
-    value_for, value_in,
+use super::super::{
+    design::{ActSpec, Design, Kind, Order},
+    format::{Format, value_for},
+    marks::{self, Marks},
+    services::Answer,
 };
 
 pub(super) struct TypedScript {
@@ -56,7 +54,11 @@ impl TypedScript {
         let (sender, errors) = mpsc::channel();
         let on_error = move |key, _| sender.send(key).expect("the receiver lives as long as the script");
 
-        let mut script = Script::new(design.name).on_error(on_error);
+        let empty = match design.format {
+            Format::Postcard => Script::new(design.name),
+            Format::Json => Script::json(design.name),
+        };
+        let mut script = empty.on_error(on_error);
         for acts in &design.stages {
             script = script.stage(acts.iter().map(|spec| act(design, spec)));
         }
@@ -68,7 +70,7 @@ impl TypedScript {
     }
 
     pub(super) fn begin(&self, order: Order) -> Command {
-        self.script.begin(&order).expect("postcard can store an order")
+        self.script.begin(&order).expect("both formats can store an order")
     }
 
     pub(super) fn complete(&self, key: Key, step: &'static str) -> Command {
@@ -86,6 +88,13 @@ impl TypedScript {
         assert_eq!(calls.try_recv().ok(), expected, "the arguments for {run:?}");
         let error = (answer == Answer::Unknown).then_some(run.key);
         assert_eq!(self.errors.try_recv().ok(), error, "the error of {run:?}");
+
+        if design.format == Format::Json
+            && expected.is_some()
+            && design.act(run.step).is_some_and(|act| act.takes.len() > 1)
+        {
+            marks.insert(marks::JSON_TUPLE);
+        }
 
         match expected {
             Some(Arguments { function: Function::CompensationWithTakes { .. }, index: 1.., .. }) => {
@@ -120,7 +129,7 @@ impl TypedScript {
             } else {
                 self.script.result::<u64>(results, act.name).map(|value| vec![value])
             };
-            match values(results, act.name) {
+            match values(design, results, act.name) {
                 Some(values) => assert_eq!(decoded, Ok(values)),
                 None => assert!(matches!(decoded, Err(ResultError::Settled { .. })), "{decoded:?}"),
             }
@@ -136,7 +145,7 @@ pub(super) fn has_arguments(design: &Design, run: &Run) -> bool {
 fn arguments(design: &Design, run: &Run) -> Option<Arguments> {
     let step = run.step;
     let act = design.act(step).expect("the model has checked the step");
-    let result = run.takes.get(step).and_then(|result| value_in(result));
+    let result = run.takes.get(step).and_then(|result| design.format.value_in(result));
     let function = if !run.key.undo {
         Function::Action { step }
     } else if act.settings.undo_takes {
@@ -163,14 +172,19 @@ fn arguments(design: &Design, run: &Run) -> Option<Arguments> {
 fn taken_values(design: &Design, act: &ActSpec, results: &Results) -> Option<Vec<u8>> {
     let mut encoded = Vec::new();
     for name in &act.takes {
-        let values = values(results, name)?;
+        let values = values(design, results, name)?;
         encoded.extend(if is_indexed(design, name) { encode(&values) } else { encode(&values[0]) });
     }
     Some(encoded)
 }
 
-fn values(results: &Results, step: &str) -> Option<Vec<u64>> {
-    results.all(step).map(|(_, result)| value_in(result)).collect()
+fn values(design: &Design, results: &Results, step: &str) -> Option<Vec<u64>> {
+    results.all(step).map(|(_, result)| design.format.value_in(result)).collect()
+}
+
+/// The checks compare arguments as postcard, in which a tuple is only its members.
+fn encode(value: &impl Serialize) -> Vec<u8> {
+    Format::Postcard.encode(value)
 }
 
 fn is_indexed(design: &Design, name: &str) -> bool {
