@@ -248,6 +248,7 @@ fn main() -> ExitCode {
             "trips::a_service_that_acts_once_per_key_cancels",
             trips::a_service_that_acts_once_per_key_cancels
         ),
+        test("trips::a_trip_stored_with_postcard_is_paid", trips::a_trip_stored_with_postcard_is_paid),
         test("trips::a_hung_service_raises_an_alert", trips::a_hung_service_raises_an_alert),
         test("trips::no_key_repeats_after_a_lost_directory", trips::no_key_repeats_after_a_lost_directory),
         test("trips::every_trip_of_a_burst_ends", trips::every_trip_of_a_burst_ends),

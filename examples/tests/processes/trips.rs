@@ -1,5 +1,6 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
+    fs,
     io::{self, BufRead, BufReader, Write},
     net::SocketAddr,
     time::Duration,
@@ -10,7 +11,7 @@ use quorate_machine::Rng;
 use quorate_sim::harness::{Process, TIMEOUT, child};
 use tokio::net::TcpListener;
 
-use crate::trip;
+use crate::{stored::copy_stored, trip};
 
 /// How many trips begin before each kill.
 const TRIPS_PER_KILL: u64 = 8;
@@ -148,6 +149,19 @@ pub(crate) async fn run_service(arguments: &[&str]) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     println!("{}", listener.local_addr().unwrap());
     trip::serve(name, listener).await.unwrap();
+}
+
+/// The stored trip has its flight and its hotel, which the payment must get.
+pub(crate) fn a_trip_stored_with_postcard_is_paid() {
+    let folder = tempfile::tempdir().unwrap();
+    let data = folder.path().join("quorate-data/trips");
+    fs::create_dir_all(&data).unwrap();
+    copy_stored("2226cb42/trips", &data);
+
+    let (payment, address) = Process::server(child("service").arg("payment").current_dir(&folder));
+    let (orchestrator, _) = Process::server(child("trips").args([&address; 3]).current_dir(&folder));
+    payment.wait_for("for anna flight-1 hotel-1: 200 OK");
+    orchestrator.wait_for("-1 is booked.");
 }
 
 /// Books trips, while the process that does so is killed many times.

@@ -15,6 +15,7 @@ mod released_programs;
 mod runner;
 mod running;
 mod sagas;
+mod scripts;
 mod seats;
 mod service;
 mod setting;

@@ -57,6 +57,24 @@ fn a_raft_node_recovers_its_snapshot_log_and_addresses() {
     }
 }
 
+#[test]
+fn a_raft_log_without_a_snapshot_keeps_its_base() {
+    use quorate_raft::{
+        Image, Index, Record, Time,
+        node::{Builder, RaftNode},
+    };
+    let bytes = std::fs::read(path_of("2226cb42/raft.records")).unwrap();
+    let mut image = Image::default();
+    for record in postcard::from_bytes::<Vec<Record>>(&bytes).unwrap() {
+        RaftNode::absorb(&mut image, record).unwrap();
+    }
+    assert_eq!((image.base.index, image.entries.len()), (Index(5), 2));
+
+    let builder =
+        Builder::new(NODES[0], [(NODES[0], "one")]).unwrap().configure(|config| config.applied = Index(5));
+    assert_eq!(builder.start(image, 1, Time::ZERO).unwrap().status().delivered, Index(5));
+}
+
 /// Node 3 is down, so only the stored membership says that it supports learners.
 #[test]
 fn a_raft_membership_records_the_support_for_learners() {
