@@ -2,6 +2,7 @@
 //! whatever harmless attributes the rest of the value has.
 
 use core::{
+    fmt::{self, Formatter},
     marker::PhantomData,
     net::SocketAddr,
     sync::atomic::{AtomicU8, Ordering},
@@ -11,7 +12,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use quorate_txn::saga::executor::Script;
-use serde::{Deserialize, Deserializer, Serialize, Serializer, de::DeserializeOwned};
+use serde::{
+    Deserialize, Deserializer, Serialize, Serializer,
+    de::{DeserializeOwned, SeqAccess, Visitor},
+};
 
 #[derive(Serialize, Deserialize)]
 #[serde(from = "String")]
@@ -76,6 +80,7 @@ fn aliases_and_names_for_one_direction_are_stored() {
 #[test]
 fn conversions_may_change_the_shape() {
     #[derive(Serialize, Deserialize)]
+    #[serde(rename_all(serialize = "lowercase"))]
     enum Plan {
         #[serde(alias = "Trial")]
         Free,
@@ -89,14 +94,19 @@ fn conversions_may_change_the_shape() {
     fn not_empty<'de, D: Deserializer<'de>>(from: D) -> Result<Option<String>, D::Error> {
         Ok(Option::<String>::deserialize(from)?.filter(|text| !text.is_empty()))
     }
+    fn from_number<'de, D: Deserializer<'de>>(from: D) -> Result<bool, D::Error> {
+        Ok(u8::deserialize(from)? > 0)
+    }
     #[derive(Serialize, Deserialize)]
     struct Account {
+        #[serde(deserialize_with = "from_number")]
+        is_active: bool,
         #[serde(deserialize_with = "not_empty")]
         note: Option<String>,
         #[serde(deserialize_with = "upgraded")]
         plan: Plan,
     }
-    assert_stored(Account { note: Some(String::new()), plan: Plan::Legacy });
+    assert_stored(Account { is_active: true, note: Some(String::new()), plan: Plan::Legacy });
 }
 
 /// Like a field that is encrypted with a new nonce each time.
@@ -127,6 +137,7 @@ fn a_struct_with_other_names_for_reading_may_have_a_conversion() {
     struct Customer {
         #[serde(rename(serialize = "key"))]
         id: u32,
+        #[serde(rename(deserialize = "mail"))]
         email_address: Email,
     }
     #[derive(Serialize, Deserialize)]
@@ -142,4 +153,34 @@ fn a_struct_with_other_names_for_reading_may_have_a_conversion() {
     }
     assert_stored(Customer { id: 7, email_address: Email("ANN".into()) });
     assert_stored(Range { low: 9, high: 2 });
+}
+
+#[test]
+fn a_handwritten_visitor_counts_as_a_conversion() {
+    #[derive(Serialize)]
+    struct Positive(Vec<u32>);
+    struct SkipZeros;
+    impl<'de> Visitor<'de> for SkipZeros {
+        type Value = Positive;
+
+        fn expecting(&self, f: &mut Formatter<'_>) -> fmt::Result {
+            f.write_str("numbers")
+        }
+
+        fn visit_seq<A: SeqAccess<'de>>(self, mut elements: A) -> Result<Positive, A::Error> {
+            let mut numbers = Vec::new();
+            while let Some(number) = elements.next_element()? {
+                if number > 0 {
+                    numbers.push(number);
+                }
+            }
+            Ok(Positive(numbers))
+        }
+    }
+    impl<'de> Deserialize<'de> for Positive {
+        fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
+            from.deserialize_seq(SkipZeros)
+        }
+    }
+    assert_stored(Positive(vec![3, 0, 4]));
 }

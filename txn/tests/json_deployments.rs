@@ -110,17 +110,21 @@ pub(crate) fn a_new_name_needs_an_alias() {
     assert_dropped::<Vec<Tagged<WithCode>>>([Tagged::Paid(with_coupon(Some("X")))], "0.coupon");
 }
 
+/// The guide removes a field in this way.
 #[test]
 fn a_field_that_is_read_need_not_be_written() {
     versions! {
-        struct Retired { net: u32, #[serde(default, skip_serializing)] tax: serde::de::IgnoredAny }
+        struct Retired<T: Default> { net: u32, #[serde(default, skip_serializing)] note: T }
         struct Quiet { #[serde(default, skip_serializing_if = "Vec::is_empty")] tags: Vec<u32> }
         struct Untyped { #[serde(alias = "details")] extra: Value }
     }
 
     assert_eq!(deploy(json!({ "tags": [] })), Ok(Quiet { tags: Vec::new() }));
     assert_eq!(deploy(json!({ "details": [1] })), Ok(Untyped { extra: json!([1]) }));
-    assert_dropped::<Retired>(BILL, "tax");
+    assert!(deploy::<Retired<String>>(json!({ "net": 1, "note": "X" })).is_ok());
+    assert!(deploy::<Retired<Vec<String>>>(json!({ "net": 1, "note": ["X"] })).is_ok());
+    assert!(deploy::<Retired<Option<Bill>>>(json!({ "net": 1, "note": BILL })).is_ok());
+    assert_dropped::<Retired<Value>>(json!({ "net": 1, "note": "X" }), "note");
 }
 
 #[test]
@@ -144,10 +148,11 @@ pub(crate) fn a_random_default_hides_no_dropped_field() {
         NEXT.fetch_add(1, Ordering::Relaxed)
     }
     versions! {
-        struct WithId { net: u32, #[serde(default = "fresh")] id: u32 }
+        struct WithId { #[serde(alias = "note")] memo: String, #[serde(default = "fresh")] id: u32 }
     }
 
-    assert_dropped::<WithId>(BILL, "tax");
+    assert!(deploy::<WithId>(json!({ "note": "X" })).is_ok());
+    assert_dropped::<WithId>(json!({ "note": "X", "tax": 19 }), "tax");
 }
 
 #[test]
@@ -170,6 +175,25 @@ fn a_long_list_with_an_alias_hides_no_dropped_field() {
 
     bills.push(with_coupon(Some("X")));
     assert_dropped::<Vec<Aliased>>(bills, "200.coupon");
+}
+
+#[test]
+fn a_variant_that_keeps_a_field_hides_none_that_drops_it() {
+    versions! {
+        #[serde(tag = "type")] enum Line { Sale { note: String }, Refund {} }
+    }
+
+    let mut lines = vec![json!({ "type": "Sale", "note": "X" }); 100];
+    lines.push(json!({ "type": "Refund", "note": "X" }));
+    assert_dropped::<Vec<Line>>(lines, "100.note");
+}
+
+#[test]
+fn a_node_does_not_start_if_the_check_would_take_too_long() {
+    let error = deploy::<Vec<Aliased>>(vec![BILL; 8_000]).expect_err("each tax needs a reading of 168 kB");
+    assert!(error.contains("too many values") && error.contains("`0.tax`"), "{error}");
+
+    assert_eq!(deploy(vec![1250_u32; 20_000]), Ok(vec![1250.0_f64; 20_000]));
 }
 
 #[test]

@@ -138,7 +138,9 @@ pub(crate) fn an_untagged_variant_that_would_become_another_is_rejected() {
     assert_passed_on(&Owner::User(User("ann".into())));
     assert_rejected(&Owner::Team(Team("ann".into())), "untagged");
     assert_passed_on(&Owner::Legacy(-7));
-    assert_rejected(&Owner::Legacy(7), "untagged");
+    for other in 0..20 {
+        assert_rejected(&vec![Owner::Legacy(7), Owner::Legacy(other)], "untagged");
+    }
 }
 
 fn nested(levels: usize) -> Value {

@@ -21,9 +21,18 @@ enum Pay {
 }
 
 #[test]
-pub(crate) fn a_variant_after_a_skipped_one_is_rejected() {
+fn a_variant_after_a_skipped_one_is_rejected() {
     assert_rejected(&Some(Pay::Card));
     assert_rejected(&(Bytes::from_static(b"id"), Pay::Card));
+}
+
+/// Such a wrapper looks like a conversion, which may change a variant.
+#[test]
+pub(crate) fn a_variant_after_a_skipped_one_is_rejected_within_a_conversion() {
+    #[derive(Serialize, Deserialize)]
+    #[serde(transparent)]
+    struct Wrapper(Pay);
+    assert_rejected(&Wrapper(Pay::Card));
 }
 
 #[test]
@@ -136,13 +145,15 @@ pub(crate) fn a_field_that_is_read_in_the_place_of_another_is_rejected() {
     assert_rejected(&Some(Aliased { cached: 0, cents: 500, _retries: 0 }));
 }
 
-/// Its fields have no names, so only the lack of any conversion shows that it is misread.
 #[test]
 pub(crate) fn a_member_that_is_read_in_the_place_of_another_is_rejected() {
     #[derive(Serialize, Deserialize)]
     #[expect(dead_code, reason = "only serde uses the second member")]
     struct Line(#[serde(skip_deserializing)] u32, #[serde(skip_serializing)] u32);
-    assert_rejected(&Line(5, 0));
+    #[derive(Serialize, Deserialize)]
+    struct Newtype(Line);
+    assert_rejected(&Newtype(Line(5, 0)));
+    assert_rejected(&(Bytes::from_static(b"id"), Line(5, 0)));
 }
 
 #[test]

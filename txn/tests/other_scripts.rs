@@ -5,7 +5,7 @@ use core::future::ready;
 
 use quorate_txn::saga::{
     ResultError,
-    executor::{Act, Command, Job, RecoverError, Refusal, Report, Run, Script},
+    executor::{Act, Command, Job, Record, RecoverError, Refusal, Report, Run, Script},
 };
 use serde::{Deserialize, Serialize};
 
@@ -39,11 +39,23 @@ fn started(script: &Script<(), u8>) -> (Driver, Run) {
 }
 
 #[test]
-pub(crate) fn a_node_does_not_start_with_the_other_format() {
+fn a_node_does_not_start_with_the_other_format() {
     for [own, other] in pairs() {
         let (driver, _) = started(&own);
         let error = Driver::recover(config(other.plan()), driver.wal).err();
         assert_eq!(error, Some(RecoverError::PlanChanged { saga: FIRST, plan: "order".into() }));
+    }
+}
+
+/// Releases without JSON compare only the fingerprint.
+#[test]
+pub(crate) fn the_fingerprint_shows_the_format() {
+    for scripts in pairs() {
+        let [own, other] = scripts.map(|script| match started(&script).0.wal[0] {
+            Record::Begun { fingerprint, .. } => fingerprint,
+            Record::Step { .. } | Record::Ended { .. } => unreachable!("a saga begins first"),
+        });
+        assert_ne!(own, other);
     }
 }
 
@@ -53,6 +65,15 @@ pub(crate) fn no_function_gets_an_input_in_the_other_format() {
         let (_, run) = started(&own);
         assert_eq!(other.execute_now((), &run), Command::Report { key: run.key, report: Report::Unknown });
         assert!(other.input(&run.input).is_err());
+    }
+}
+
+#[test]
+pub(crate) fn an_input_in_the_other_format_starts_no_saga() {
+    for [own, other] in pairs() {
+        let mut driver = Driver::new(config(own.plan()));
+        let refusal = driver.submit(other.begin(&7).expect("it can be stored"));
+        assert!(matches!(refusal, Some(Refusal::InvalidPlan { .. })), "{refusal:?}");
     }
 }
 

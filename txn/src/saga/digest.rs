@@ -38,7 +38,7 @@ impl ser::Error for DigestError {
     }
 }
 
-fn hash(value: impl Hash) -> u64 {
+pub(super) fn hash(value: impl Hash) -> u64 {
     FixedState::default().hash_one(value)
 }
 
@@ -91,7 +91,8 @@ macro_rules! primitives {
     ($($number:literal $method:ident($($name:tt: $type:ty),*) = $hashed:expr;)*) => {$(
         #[inline]
         fn $method(self, $($name: $type),*) -> Result<u64> {
-            Ok(hash($hashed) ^ $number)
+            let number: u8 = $number;
+            Ok(hash((number, $hashed)))
         }
     )*};
 }

@@ -5,51 +5,53 @@
 //! through an alias. To find out, it is replaced in the stored text: a type that gives the same result has not read it.
 
 use alloc::{collections::BTreeMap, format, string::String, vec, vec::Vec};
-use core::hash::BuildHasher;
 
-use foldhash::quality::FixedState;
 use serde_json::value::RawValue;
 
-/// A string that no field is likely to have. A type that reads it either rejects it, or gives another value.
-const REPLACEMENT: &[u8] = br#""\u0000?""#;
+use crate::saga::digest::hash;
 
-/// Each test reads the whole text. So of the fields with one name and the same neighbors, as in a long list, only the first
-/// ones are tested.
-const TESTS_MAX: usize = 64;
+/// Replaces the value of a field that is not written again. Only a type that takes any JSON accepts it.
+const OTHER_TYPE: &[u8] = br#"[[],0,""]"#;
+
+/// Replaces a value that is written differently. An enum with `serde(other)` reads it like any variant that it lacks.
+const OTHER_STRING: &[u8] = br#""\u0000?""#;
+
+/// Each replacement costs one reading of the text. This limits the bytes of all of them.
+const WORK_MAX: usize = 1 << 30;
 
 /// No type reads deeper levels, except as raw text.
 const DEPTH_MAX: usize = 128;
 
-/// The first field of `stored` whose value makes no difference to `read`, which returns a digest of what a type makes of a
-/// text. `rewritten` is what that type writes after reading `stored`.
-pub(super) fn find(stored: &[u8], rewritten: &[u8], read: fn(&[u8]) -> Option<u64>) -> Option<String> {
+/// Checks that each value in `stored` matters to `read`, which returns a digest of what a type makes of a text. `rewritten` is
+/// what that type writes after reading `stored`.
+pub(super) fn check(stored: &[u8], rewritten: &[u8], read: fn(&[u8]) -> Option<u64>) -> Result<(), String> {
     let nodes = nodes_of(stored);
-    let stored_counts = counts(&nodes);
-    let rewritten_counts = counts(&nodes_of(rewritten));
+    let before = Counts::of(&nodes);
+    let after = Counts::of(&nodes_of(rewritten));
+
+    let is_missing =
+        |node: &&Node<'_>| after.contents.get(&node.content) < before.contents.get(&node.content);
+    let missing: Vec<_> = nodes.iter().filter(|node| node.text != "null").filter(is_missing).collect();
+    if missing.len().saturating_mul(stored.len()) > WORK_MAX {
+        let first = describe(&nodes, missing[0]);
+        return Err(format!(
+            "the type writes too many values differently to check them all, such as {first}"
+        ));
+    }
 
     // With a random default, each reading differs. Only a rejection then shows that a value is read.
     let original = read(stored);
     let is_repeatable = read(stored) == original;
 
-    let mut tests = BTreeMap::new();
-    for node in &nodes {
-        let is_kept = rewritten_counts.get(&node.content) >= stored_counts.get(&node.content);
-        if is_kept || node.text == "null" {
-            continue;
-        }
-
-        let tested = tests.entry((node.neighbors, node.name)).or_insert(0);
-        *tested += 1;
-        if *tested > TESTS_MAX {
-            continue;
-        }
-
-        let changed = read(&replace(stored, node.text));
+    for node in missing {
+        let is_written = after.names.get(&node.name) >= before.names.get(&node.name);
+        let replacement = if is_written { OTHER_STRING } else { OTHER_TYPE };
+        let changed = read(&replace(stored, node.text, replacement));
         if changed.is_some() && (changed == original || !is_repeatable) {
-            return Some(describe(&nodes, node));
+            return Err(format!("the type would drop {}", describe(&nodes, node)));
         }
     }
-    None
+    Ok(())
 }
 
 /// A value at any level of a text.
@@ -61,47 +63,36 @@ struct Node<'a> {
     depth: usize,
     /// A hash of the name of the innermost field that has it.
     name: u64,
-    /// A hash of all names in the object with that field.
-    neighbors: u64,
     /// A hash of `name` and of the value, but not of the nodes within it. It includes no position, because each `HashSet` has
     /// its own order.
     content: u64,
 }
 
 impl<'a> Node<'a> {
-    fn new(
-        value: &'a RawValue,
-        parent: Option<(usize, String)>,
-        depth: usize,
-        name: u64,
-        neighbors: u64,
-    ) -> Self {
+    fn new(value: &'a RawValue, parent: Option<(usize, String)>, depth: usize, name: u64) -> Self {
         let text = value.get();
-        let own_text = if text.starts_with(['{', '[']) { &text[..1] } else { text };
-        let content = FixedState::default().hash_one((name, own_text));
-        Self { text, parent, depth, name, neighbors, content }
+        // An integer that has become a float is the same value.
+        let own_text = if text.starts_with(['{', '[']) { &text[..1] } else { text.trim_end_matches(".0") };
+        Self { text, parent, depth, name, content: hash((name, own_text)) }
     }
 
     /// `position` is its own.
     fn children(&self, position: usize) -> Vec<Self> {
-        let hasher = FixedState::default();
         let depth = self.depth + 1;
         let mut children = Vec::new();
 
         if self.text.starts_with('[') {
             let elements: Vec<&RawValue> = serde_json::from_str(self.text).unwrap_or_default();
             for (index, element) in elements.into_iter().enumerate() {
-                let parent = Some((position, format!("{index}")));
-                children.push(Self::new(element, parent, depth, self.name, self.neighbors));
+                children.push(Self::new(element, Some((position, format!("{index}"))), depth, self.name));
             }
         }
 
         if self.text.starts_with('{') {
             let fields: BTreeMap<String, &RawValue> = serde_json::from_str(self.text).unwrap_or_default();
-            let neighbors = hasher.hash_one(fields.keys().collect::<Vec<_>>());
             for (key, field) in fields {
-                let name = hasher.hash_one(&key);
-                children.push(Self::new(field, Some((position, key)), depth, name, neighbors));
+                let name = hash(&key);
+                children.push(Self::new(field, Some((position, key)), depth, name));
             }
         }
         children
@@ -111,7 +102,7 @@ impl<'a> Node<'a> {
 /// Outer values come first.
 fn nodes_of(text: &[u8]) -> Vec<Node<'_>> {
     let Ok(root) = serde_json::from_slice(text) else { return Vec::new() };
-    let mut nodes = vec![Node::new(root, None, 0, 0, 0)];
+    let mut nodes = vec![Node::new(root, None, 0, 0)];
 
     let mut position = 0;
     while let Some(node) = nodes.get(position) {
@@ -124,19 +115,28 @@ fn nodes_of(text: &[u8]) -> Vec<Node<'_>> {
     nodes
 }
 
-/// How often each content occurs.
-fn counts(nodes: &[Node<'_>]) -> BTreeMap<u64, usize> {
-    let mut counts = BTreeMap::new();
-    for node in nodes {
-        *counts.entry(node.content).or_default() += 1;
-    }
-    counts
+/// How many nodes have each name, and each content.
+#[derive(Default)]
+struct Counts {
+    names: BTreeMap<u64, usize>,
+    contents: BTreeMap<u64, usize>,
 }
 
-/// Returns `text` with the replacement in the place of `part`.
-fn replace(text: &[u8], part: &str) -> Vec<u8> {
+impl Counts {
+    fn of(nodes: &[Node<'_>]) -> Self {
+        let mut counts = Self::default();
+        for node in nodes {
+            *counts.names.entry(node.name).or_default() += 1;
+            *counts.contents.entry(node.content).or_default() += 1;
+        }
+        counts
+    }
+}
+
+/// `part` must be a slice of `text`.
+fn replace(text: &[u8], part: &str, replacement: &[u8]) -> Vec<u8> {
     let start = part.as_ptr().addr() - text.as_ptr().addr();
-    [&text[..start], REPLACEMENT, &text[start + part.len()..]].concat()
+    [&text[..start], replacement, &text[start + part.len()..]].concat()
 }
 
 /// Names a node by its path, such as `items.0.coupon`.
