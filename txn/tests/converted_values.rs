@@ -184,3 +184,38 @@ fn a_handwritten_visitor_counts_as_a_conversion() {
     }
     assert_stored(Positive(vec![3, 0, 4]));
 }
+
+#[test]
+fn a_handwritten_deserialize_with_a_local_type_counts_as_a_conversion() {
+    #[derive(Serialize)]
+    struct User {
+        name: String,
+    }
+    impl<'de> Deserialize<'de> for User {
+        fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
+            #[derive(Deserialize)]
+            struct Raw {
+                name: String,
+            }
+            Ok(Self { name: Raw::deserialize(from)?.name.trim().into() })
+        }
+    }
+    assert_stored(User { name: " Ann".into() });
+}
+
+#[test]
+fn written_names_are_not_mistaken_for_a_type_or_a_fallback() {
+    #[derive(Serialize, Deserialize)]
+    #[serde(rename_all(serialize = "lowercase"))]
+    enum Tier {
+        Free,
+        #[serde(other)]
+        Unknown,
+    }
+    #[derive(Serialize, Deserialize)]
+    #[serde(rename_all(serialize = "PascalCase"))]
+    struct Account {
+        tier: Option<Tier>,
+    }
+    assert_stored(Account { tier: Some(Tier::Free) });
+}

@@ -124,6 +124,8 @@ fn a_field_that_is_read_need_not_be_written() {
     assert!(deploy::<Retired<String>>(json!({ "net": 1, "note": "X" })).is_ok());
     assert!(deploy::<Retired<Vec<String>>>(json!({ "net": 1, "note": ["X"] })).is_ok());
     assert!(deploy::<Retired<Option<Bill>>>(json!({ "net": 1, "note": BILL })).is_ok());
+    assert!(deploy::<Retired<bool>>(json!({ "net": 1, "note": true })).is_ok());
+    assert!(deploy::<Retired<Vec<u8>>>(json!({ "net": 1, "note": vec![7; 50_000] })).is_ok());
     assert_dropped::<Retired<Value>>(json!({ "net": 1, "note": "X" }), "note");
 }
 
@@ -153,6 +155,20 @@ pub(crate) fn a_random_default_hides_no_dropped_field() {
 
     assert!(deploy::<WithId>(json!({ "note": "X" })).is_ok());
     assert_dropped::<WithId>(json!({ "note": "X", "tax": 19 }), "tax");
+}
+
+/// As for a `HashSet` that is joined into one string.
+#[test]
+fn a_field_that_is_written_differently_each_time_is_not_dropped() {
+    static NEXT: AtomicU32 = AtomicU32::new(0);
+    fn numbered<S: serde::Serializer>(text: &str, to: S) -> Result<S::Ok, S::Error> {
+        to.collect_str(&format_args!("{text} {}", NEXT.fetch_add(1, Ordering::Relaxed)))
+    }
+    versions! {
+        struct Grant { #[serde(serialize_with = "numbered")] scopes: String }
+    }
+
+    assert_eq!(deploy_both::<Grant, _>(&json!({ "scopes": "read" }), ()), Ok(()));
 }
 
 #[test]

@@ -36,6 +36,17 @@ pub(crate) fn a_variant_after_a_skipped_one_is_rejected_within_a_conversion() {
 }
 
 #[test]
+fn a_variant_that_is_only_written_is_rejected_although_its_content_has_a_conversion() {
+    #[derive(Serialize, Deserialize)]
+    enum Token {
+        #[serde(skip_deserializing)]
+        Test(Bytes),
+        Card(Bytes),
+    }
+    assert_rejected(&Token::Test(Bytes::from_static(b"id")));
+}
+
+#[test]
 fn a_skipped_variant_among_aliases_is_rejected() {
     #[derive(Serialize, Deserialize)]
     enum Way {
@@ -164,4 +175,5 @@ pub(crate) fn a_string_that_is_read_as_a_char_is_rejected() {
     #[derive(Serialize, Deserialize)]
     struct Currency(#[serde(deserialize_with = "symbol")] String);
     assert_rejected(&Currency("EUR".into()));
+    assert_rejected(&vec![Currency("€".into()), Currency("EUR".into())]);
 }

@@ -28,8 +28,8 @@ impl Trace {
     pub(super) fn on_visited<'de, V: Visitor<'de>>(&mut self, wanted: &str, bytes: Range<usize>) {
         let visitor = type_name::<V>();
         let is_handwritten = !visitor.starts_with("serde_core::") && !visitor.contains("::__Visitor");
-        let is_produced = |path| own_types(type_name::<V::Value>()).any(|produced| produced == path);
-        if is_handwritten || !own_types(wanted).all(is_produced) {
+        let is_other_type = !own_types(wanted).eq(own_types(type_name::<V::Value>()));
+        if is_handwritten || is_other_type {
             self.conversions.push(bytes);
         }
     }
@@ -59,8 +59,8 @@ pub(in crate::saga) fn is_misread<T: Serialize + DeserializeOwned>(value: &T, de
 /// Whether the number of a variant is read as another one than its name would be.
 fn shifts_variant(written: &Written, read: &Layout<'_>) -> bool {
     written.variants.iter().any(|(&(_, _, name), &at)| {
-        let by_name = read.position_of(at, Some(name));
-        by_name.is_some() && by_name != read.position_of(at, None)
+        let is_known = read.enums.get(&at).is_some_and(|known| known.variants.contains(&name));
+        is_known && read.position_of(at, Some(name)) != read.position_of(at, None)
     })
 }
 

@@ -10,13 +10,13 @@ use serde_json::value::RawValue;
 
 use crate::saga::digest::hash;
 
-/// Replaces the value of a field that is not written again. Only a type that takes any JSON accepts it.
-const OTHER_TYPE: &[u8] = br#"[[],0,""]"#;
-
 /// Replaces a value that is written differently. An enum with `serde(other)` reads it like any variant that it lacks.
-const OTHER_STRING: &[u8] = br#""\u0000?""#;
+const STRING: &[u8] = br#""\u0000?""#;
 
-/// Each replacement costs one reading of the text. This limits the bytes of all of them.
+/// These replace a field that is not written again. Only a type that takes any JSON accepts both.
+const TWO_TYPES: &[&[u8]] = &[b"true", STRING];
+
+/// Each test reads the text again. This limits the bytes of all of them.
 const WORK_MAX: usize = 1 << 30;
 
 /// No type reads deeper levels, except as raw text.
@@ -29,25 +29,32 @@ pub(super) fn check(stored: &[u8], rewritten: &[u8], read: fn(&[u8]) -> Option<u
     let before = Counts::of(&nodes);
     let after = Counts::of(&nodes_of(rewritten));
 
-    let is_missing =
-        |node: &&Node<'_>| after.contents.get(&node.content) < before.contents.get(&node.content);
-    let missing: Vec<_> = nodes.iter().filter(|node| node.text != "null").filter(is_missing).collect();
-    if missing.len().saturating_mul(stored.len()) > WORK_MAX {
-        let first = describe(&nodes, missing[0]);
+    let is_missing = |node: &Node<'_>| after.contents.get(&node.content) < before.contents.get(&node.content);
+    let is_written = |node: &Node<'_>| after.names.get(&node.name) >= before.names.get(&node.name);
+
+    // If the name of a list is gone, the test of the list stands for its elements.
+    let needs_test =
+        |node: &&Node<'_>| node.text != "null" && is_missing(node) && (is_written(node) || !node.is_element);
+    let suspects: Vec<_> = nodes.iter().filter(needs_test).collect();
+    if suspects.len().saturating_mul(stored.len()) > WORK_MAX {
+        let first = describe(&nodes, suspects[0]);
         return Err(format!(
             "the type writes too many values differently to check them all, such as {first}"
         ));
     }
 
-    // With a random default, each reading differs. Only a rejection then shows that a value is read.
+    // With a random default or order, each reading differs. A field that is still written then counts as read.
     let original = read(stored);
     let is_repeatable = read(stored) == original;
 
-    for node in missing {
-        let is_written = after.names.get(&node.name) >= before.names.get(&node.name);
-        let replacement = if is_written { OTHER_STRING } else { OTHER_TYPE };
-        let changed = read(&replace(stored, node.text, replacement));
-        if changed.is_some() && (changed == original || !is_repeatable) {
+    for node in suspects {
+        let is_ignored = |replacement: &&[u8]| match read(&replace(stored, node.text, replacement)) {
+            Some(digest) if is_repeatable => Some(digest) == original,
+            Some(_) => !is_written(node),
+            None => false,
+        };
+        let replacements = if is_written(node) { &[STRING] } else { TWO_TYPES };
+        if replacements.iter().all(is_ignored) {
             return Err(format!("the type would drop {}", describe(&nodes, node)));
         }
     }
@@ -60,6 +67,7 @@ struct Node<'a> {
     text: &'a str,
     /// The position of the array or object that has it, and its index or key there.
     parent: Option<(usize, String)>,
+    is_element: bool,
     depth: usize,
     /// A hash of the name of the innermost field that has it.
     name: u64,
@@ -73,7 +81,7 @@ impl<'a> Node<'a> {
         let text = value.get();
         // An integer that has become a float is the same value.
         let own_text = if text.starts_with(['{', '[']) { &text[..1] } else { text.trim_end_matches(".0") };
-        Self { text, parent, depth, name, content: hash((name, own_text)) }
+        Self { text, parent, is_element: false, depth, name, content: hash((name, own_text)) }
     }
 
     /// `position` is its own.
@@ -84,7 +92,8 @@ impl<'a> Node<'a> {
         if self.text.starts_with('[') {
             let elements: Vec<&RawValue> = serde_json::from_str(self.text).unwrap_or_default();
             for (index, element) in elements.into_iter().enumerate() {
-                children.push(Self::new(element, Some((position, format!("{index}"))), depth, self.name));
+                let child = Self::new(element, Some((position, format!("{index}"))), depth, self.name);
+                children.push(Self { is_element: true, ..child });
             }
         }
 
