@@ -17,11 +17,14 @@ mod carts;
 mod certificates;
 mod conversion;
 mod database;
+#[path = "../../discovery/main.rs"]
+mod discovery;
 #[path = "../../dynamo/main.rs"]
 mod dynamo;
 mod fetches;
 mod groups;
 mod key_values;
+mod members;
 #[path = "../../multi_raft/main.rs"]
 #[allow(dead_code, reason = "its main keeps long logs")]
 mod multi_raft;
@@ -67,6 +70,7 @@ fn main() -> ExitCode {
     run_if_child("queries", fetches::checkpoint::check_queries);
     run_if_child("slow drain", fetches::checkpoint::check_slow_drain);
     run_if_child("drain", fetches::checkpoint::check_drain);
+    run_if_child("discovery", |_| discovery::main());
     run_if_child("dynamo", |_| dynamo::main());
     run_if_child("raft_sqlite", |arguments| {
         raft_sqlite::Options::parse(arguments).and_then(raft_sqlite::run)
@@ -206,6 +210,56 @@ fn main() -> ExitCode {
         test("key_values::a_lost_disk_starts_no_cluster", key_values::a_lost_disk_starts_no_cluster),
         test("key_values::a_burst_succeeds", key_values::a_burst_succeeds),
         test("key_values::every_write_is_applied_once", || run(key_values::every_write_is_applied_once)),
+        test(
+            "members::gossip_rejects_a_node_of_an_earlier_bootstrap",
+            members::gossip_rejects_a_node_of_an_earlier_bootstrap
+        ),
+        test(
+            "members::a_connection_rejects_a_node_of_an_earlier_bootstrap",
+            members::a_connection_rejects_a_node_of_an_earlier_bootstrap
+        ),
+        test(
+            "members::all_nodes_move_and_then_lose_their_seeds",
+            members::all_nodes_move_and_then_lose_their_seeds
+        ),
+        test(
+            "members::a_node_that_leaves_stays_while_it_is_a_voter",
+            members::a_node_that_leaves_stays_while_it_is_a_voter
+        ),
+        test(
+            "members::a_leader_leaves_and_is_not_added_again",
+            members::a_leader_leaves_and_is_not_added_again
+        ),
+        test(
+            "members::an_operator_removes_a_node_whose_address_is_reused",
+            members::an_operator_removes_a_node_whose_address_is_reused
+        ),
+        test(
+            "members::a_wiped_first_node_waits_for_its_cluster",
+            members::a_wiped_first_node_waits_for_its_cluster
+        ),
+        test(
+            "members::a_bootstrap_works_after_a_start_without_the_flag",
+            members::a_bootstrap_works_after_a_start_without_the_flag
+        ),
+        test(
+            "members::a_bootstrap_names_the_remedy_for_a_used_directory",
+            members::a_bootstrap_names_the_remedy_for_a_used_directory
+        ),
+        test(
+            "members::a_second_process_with_the_same_id_exits",
+            members::a_second_process_with_the_same_id_exits
+        ),
+        test("members::a_killed_node_resets_its_connections", members::a_killed_node_resets_its_connections),
+        test(
+            "members::bad_arguments_get_a_message_and_leave_no_directory",
+            members::bad_arguments_get_a_message_and_leave_no_directory
+        ),
+        test("members::bad_lines_get_a_message", members::bad_lines_get_a_message),
+        test(
+            "members::bad_datagrams_and_connections_are_dropped",
+            members::bad_datagrams_and_connections_are_dropped
+        ),
         // These need root.
         #[cfg(unix)]
         test("owners::a_conversion_keeps_the_owner", owners::a_conversion_keeps_the_owner).ignored(),

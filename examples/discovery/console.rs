@@ -1,0 +1,94 @@
+//! Reads commands from standard input, one at a time, and prints a line for each.
+
+use std::io::{self, BufRead as _, Read as _, Write as _};
+use std::sync::{Arc, Mutex, mpsc};
+
+use quorate_journal::{Inbox, NodeId, Tag};
+use quorate_machine::Either::Second;
+use quorate_raft::node::{Command, Event, RaftNode};
+
+use super::{Result, map::Map, map::Operation, recipe::Node};
+
+pub(super) const COMMANDS: &str = "the commands are put KEY VALUE, get KEY, members, leave and remove ID";
+/// The event loop uses the tags below this one.
+pub(super) const FIRST_TAG: Tag = Tag(1 << 63);
+const LINE_BYTES_MAX: usize = 4096;
+
+pub(super) struct Console {
+    pub(super) id: NodeId,
+    pub(super) inbox: Inbox<Node>,
+    pub(super) map: Arc<Mutex<Map>>,
+    pub(super) outcomes: mpsc::Receiver<Event>,
+    pub(super) next_tag: Tag,
+}
+
+impl Console {
+    /// The node keeps running after the end of the input, since the others may need its vote.
+    pub(super) fn run(mut self) -> io::Result<()> {
+        let mut input = io::stdin().lock();
+        let mut line = Vec::new();
+        while input.by_ref().take(LINE_BYTES_MAX as u64 + 1).read_until(b'\n', &mut line)? > 0 {
+            if line.len() > LINE_BYTES_MAX && !line.ends_with(b"\n") {
+                input.skip_until(b'\n')?;
+            }
+            let response = self.execute(&line).unwrap_or_else(|error| format!("error: {error}"));
+            writeln!(io::stdout(), "{response}")?;
+            line.clear();
+        }
+        Ok(())
+    }
+
+    fn execute(&mut self, line: &[u8]) -> Result<String> {
+        if line.len() > LINE_BYTES_MAX {
+            return Err(format!("a line has at most {LINE_BYTES_MAX} bytes").into());
+        }
+
+        let operation = match str::from_utf8(line)?.trim().splitn(3, ' ').collect::<Vec<_>>()[..] {
+            ["members"] => return self.query(describe),
+            ["get", key] => {
+                self.call(Command::Read)?;
+                let map = self.map.lock().expect("no panic");
+                return Ok(map.values.get(key).map_or("not set".into(), |value| format!("{value:?}")));
+            }
+            ["put", key, value] if !key.is_empty() => Operation::Put { key: key.into(), value: value.into() },
+            ["leave"] => Operation::Remove { id: self.id },
+            ["remove", id] => {
+                // A removal is permanent, so it must not affect a mistyped id.
+                let id = id.parse()?;
+                if !self.query(move |raft| raft.members().addresses().contains_key(&id))? {
+                    return Err(format!("{id} is not a member").into());
+                }
+                Operation::Remove { id }
+            }
+            _ => return Err(COMMANDS.into()),
+        };
+        self.call(operation.propose()?)?;
+        Ok("ok".into())
+    }
+
+    fn call(&mut self, command: Command) -> Result<()> {
+        self.inbox.submit(self.next_tag, Second(command))?;
+        self.next_tag.0 += 1;
+        match self.outcomes.recv()? {
+            Event::Proposed { .. } | Event::Readable { .. } => Ok(()),
+            Event::Rejected { error, .. } => Err(format!("rejected: {}", error.reason).into()),
+            _ => Err("the outcome is unknown, so the command may still take effect".into()),
+        }
+    }
+
+    fn query<T: Send + 'static>(&self, query: impl FnOnce(&RaftNode) -> T + Send + 'static) -> Result<T> {
+        let (sender, result) = mpsc::channel();
+        self.inbox.visit(move |node, _| _ = sender.send(query(node.second())))?;
+        Ok(result.recv()?)
+    }
+}
+
+fn describe(raft: &RaftNode) -> String {
+    let state = match raft.leader() {
+        _ if raft.is_rejoining() => return "this node is waiting to be added, or catching up".into(),
+        None => "no leader".into(),
+        Some(leader) if raft.are_members_settled() => format!("leader {leader}"),
+        Some(leader) => format!("changing to {:?}, leader {leader}", raft.members().target()),
+    };
+    format!("voters {:?}, {state}", raft.members().voters().ids())
+}

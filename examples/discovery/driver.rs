@@ -1,0 +1,106 @@
+//! The event loop. It performs the outputs of the `Runner`, and passes the events to the map and the recipe.
+
+use std::sync::{Arc, Mutex, mpsc::Sender};
+use std::time::{Duration, Instant};
+use std::{collections::BTreeMap, net::SocketAddr, task::Poll};
+
+use quorate_gossip as gossip;
+use quorate_journal::{Bytes, NodeId, Output, Runner, Tag};
+use quorate_machine::Either::{First, Second};
+use quorate_raft::node as raft;
+
+use super::recipe::{self, Command, Discovery, Event, Node};
+use super::{Result, console, log::warn, map::Map, tcp::Tcp, udp::Udp};
+
+const TICK: Duration = Duration::from_millis(250);
+
+pub(super) struct Driver {
+    pub(super) id: NodeId,
+    pub(super) runner: Runner<Node>,
+    pub(super) udp: Udp,
+    pub(super) routes: BTreeMap<NodeId, Bytes>,
+    pub(super) tcp: Tcp,
+    pub(super) discovery: Discovery,
+    pub(super) map: Arc<Mutex<Map>>,
+    /// Takes the outcomes of the console's commands.
+    pub(super) replies: Sender<raft::Event>,
+    pub(super) last_tag: u64,
+}
+
+impl Driver {
+    /// Runs until the node is removed, or fails.
+    pub(super) fn run(mut self) -> Result<()> {
+        let mut next_tick = Instant::now() + TICK;
+        while !self.discovery.may_exit {
+            match self.runner.next_output_timeout(next_tick.saturating_duration_since(Instant::now()))? {
+                Poll::Ready(Some(Output::Send { to, message: First(message) })) => {
+                    if let Some(address) = self.routes.get(&to).and_then(parse) {
+                        self.udp.send(address, Some(&message));
+                    }
+                }
+                Poll::Ready(Some(Output::Send { to, message: Second(message) })) => {
+                    if let Some(address) = address(&mut self.runner, to) {
+                        self.tcp.send(to, address, message);
+                    }
+                }
+                Poll::Ready(Some(Output::Emit(event))) => self.on_event(event)?,
+                Poll::Ready(None) | Poll::Pending => {} // nothing calls `Inbox::stop`
+            }
+
+            if next_tick <= Instant::now() {
+                self.tick();
+                next_tick = Instant::now() + TICK;
+            }
+        }
+        eprintln!("{} is removed from the cluster, which will not add this id again", self.id);
+        Ok(())
+    }
+
+    pub(super) fn submit(&mut self, command: Command) {
+        self.last_tag += 1;
+        self.runner.submit(Tag(self.last_tag), command);
+    }
+
+    fn on_event(&mut self, event: Event) -> Result<()> {
+        self.discovery.observe(&event);
+        match event {
+            First(gossip::Event::Replaced { by }) => return Err(format!("{by:?} has the same id").into()),
+            First(event) => self.routes.extend(event.route()),
+            Second(event) if event.tag() >= Some(console::FIRST_TAG) => self.replies.send(event)?,
+            Second(event) => {
+                let response = self.map.lock().expect("no panic").observe(&event)?;
+                if let Some(command) = response {
+                    self.submit(Second(command));
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn tick(&mut self) {
+        let removed = self.map.lock().expect("no panic").removed.clone();
+        for command in self.discovery.next_commands(&removed) {
+            self.submit(command);
+        }
+
+        self.tcp.queues.retain(|(id, known), _| address(&mut self.runner, *id) == Some(*known));
+        self.runner.visit(|node, now| {
+            self.routes.retain(|id, _| node.first().member(*id).is_some());
+            if removed.contains(&self.id) && node.second().members().voters().contains(self.id) {
+                warn("this node is leaving, but is still a voter. Keep it running until it exits");
+            }
+            let recent = node.second().last_ignored().filter(|ignored| now.since(ignored.at) < 4 * TICK);
+            if let Some(ignored) = recent.filter(|ignored| ignored.reason.needs_operator()) {
+                warn(ignored.to_string());
+            }
+        });
+    }
+}
+
+fn address(runner: &mut Runner<Node>, id: NodeId) -> Option<SocketAddr> {
+    parse(&runner.visit(|node, _| recipe::address(node, id))?)
+}
+
+fn parse(address: &Bytes) -> Option<SocketAddr> {
+    str::from_utf8(address).ok()?.parse().ok()
+}

@@ -1,0 +1,40 @@
+//! Gossip's transport. A datagram is the protocol, the sender's cluster, and a message or none.
+
+use std::net::{SocketAddr, UdpSocket};
+
+use quorate_gossip::Message;
+use quorate_journal::Inbox;
+use quorate_machine::Either::First;
+
+use super::{cluster::ClusterId, cluster::PROTOCOL, log::warn, recipe::Node};
+
+pub(super) struct Udp {
+    pub(super) cluster: ClusterId,
+    pub(super) socket: UdpSocket,
+}
+
+impl Udp {
+    pub(super) fn send(&self, address: SocketAddr, message: Option<&Message>) {
+        if let Ok(datagram) = postcard::to_allocvec(&(PROTOCOL, self.cluster, message)) {
+            let _ = self.socket.send_to(&datagram, address); // gossip tolerates loss
+        }
+    }
+
+    pub(super) fn keep_receiving(&self, inbox: &Inbox<Node>) {
+        let mut buffer = vec![0; 1 << 16];
+        loop {
+            let Ok((length, source)) = self.socket.recv_from(&mut buffer) else { continue };
+            let datagram = postcard::from_bytes::<(_, _, Option<Message>)>(&buffer[..length]);
+            let Ok((PROTOCOL, cluster, message)) = datagram else { continue };
+
+            if let Err(reason) = self.cluster.admit(source, cluster) {
+                warn(reason);
+                if message.is_some() {
+                    self.send(source, None); // so that the sender logs the reason too
+                }
+            } else if let Some(message) = message {
+                let Ok(()) = inbox.receive(message.sender.node, First(message)) else { return };
+            }
+        }
+    }
+}

@@ -1,0 +1,430 @@
+//! The example `discovery`: nodes that find each other, move, lose their directories and leave.
+
+use std::collections::BTreeMap;
+use std::io::{Read as _, Write as _};
+use std::net::{TcpListener, TcpStream, UdpSocket};
+use std::{fs, path::PathBuf, process::Command, process::Stdio};
+
+use quorate_machine::NodeId;
+use quorate_raft::{Body, LogId, Message, Term};
+use quorate_sim::harness::{Process, TIMEOUT, child, eventually};
+use quorate_sim::ports::free_addresses;
+use tempfile::TempDir;
+
+use crate::discovery::cluster::{ClusterId, PROTOCOL};
+use crate::raft_sqlite::tcp::{read_frame, write_frame};
+
+const FOREIGN: &str = "belongs to another cluster";
+const REMOVED: &str = "is removed from the cluster";
+const WAITING: &str = "this node is waiting to be added, or catching up";
+
+struct Cluster {
+    nodes: BTreeMap<usize, Process>,
+    /// The address of each id.
+    addresses: [String; 5],
+    /// The ids of the seeds.
+    seeds: Vec<usize>,
+    directory: TempDir,
+}
+
+impl Cluster {
+    fn new() -> Self {
+        let addresses = [(); 5].map(|()| free_address());
+        Self {
+            nodes: BTreeMap::new(),
+            addresses,
+            seeds: vec![1, 2, 3],
+            directory: tempfile::tempdir().unwrap(),
+        }
+    }
+
+    /// Its map has the key `name`.
+    fn with_voters(ids: &[usize]) -> Self {
+        let mut cluster = Self::new();
+        cluster.bootstrap(ids[0]);
+        for id in &ids[1..] {
+            cluster.start(*id);
+        }
+        cluster.wait_for_voters(ids);
+        cluster.expect(ids[0], "put name Ada", "ok");
+        cluster
+    }
+
+    fn path(&self, id: usize) -> PathBuf {
+        self.directory.path().join(id.to_string())
+    }
+
+    fn command(&self, id: usize) -> Command {
+        let mut command = child("discovery");
+        command.args([&id.to_string(), &self.addresses[id]]).arg(self.path(id));
+        if !self.seeds.is_empty() {
+            command.arg("--seeds").args(self.seeds.iter().map(|seed| &self.addresses[*seed]));
+        }
+        command
+    }
+
+    fn bootstrap(&mut self, id: usize) {
+        let (node, _) = Process::server(self.command(id).arg("--bootstrap"));
+        self.nodes.insert(id, node);
+    }
+
+    fn start(&mut self, id: usize) {
+        let (node, _) = Process::server(&mut self.command(id));
+        self.nodes.insert(id, node);
+    }
+
+    fn kill(&mut self, id: usize) {
+        self.nodes.remove(&id);
+    }
+
+    fn wipe(&mut self, id: usize) {
+        self.kill(id);
+        fs::remove_dir_all(self.path(id)).unwrap();
+    }
+
+    /// Retries the command after an error, which an election can cause.
+    #[track_caller]
+    fn expect(&self, id: usize, command: &str, expected: &str) {
+        let ask = || Some(self.nodes[&id].ask(command)).filter(|response| !response.starts_with("error: "));
+        assert_eq!(eventually(command, ask), expected);
+    }
+
+    /// Returns the leader.
+    #[track_caller]
+    fn wait_for_voters(&self, ids: &[usize]) -> usize {
+        let voters: Vec<_> = ids.iter().map(|id| NodeId(*id as u64)).collect();
+        let prefix = format!("voters {voters:?}, leader n");
+        let leader_of = |id: &usize| self.nodes[id].ask("members").strip_prefix(&prefix)?.parse().ok();
+        eventually(&prefix, || ids.iter().map(leader_of).collect::<Option<Vec<_>>>())[0]
+    }
+
+    #[track_caller]
+    fn wait_for_removal(&mut self, id: usize) {
+        let mut node = self.nodes.remove(&id).unwrap();
+        assert!(node.wait().success() && node.output().contains(REMOVED), "{}", node.output());
+    }
+
+    /// Opens a connection, and returns it with the node's cluster.
+    fn connect(&self, id: usize) -> (TcpStream, ClusterId) {
+        let mut stream = TcpStream::connect(&self.addresses[id]).unwrap();
+        stream.set_read_timeout(Some(TIMEOUT)).unwrap();
+        let (_, cluster, _): ([u8; 11], ClusterId, NodeId) = read_frame(&mut stream).unwrap();
+        (stream, cluster)
+    }
+}
+
+/// A port that is free for both TCP and UDP.
+fn free_address() -> String {
+    eventually("a free port", || free_addresses::<1>().into_iter().find(|it| UdpSocket::bind(it).is_ok()))
+}
+
+#[track_caller]
+fn assert_fails(command: &mut Command, message: &str) {
+    let mut process = Process::interactive(command.stderr(Stdio::piped()));
+    assert_eq!(process.lines().next(), None, "{command:?} has started");
+    assert!(!process.wait().success() && process.output().contains(message), "{}", process.output());
+}
+
+/// Node 2 is down, and has the log of an earlier bootstrap than node 1, which runs.
+fn bootstrap_twice() -> Cluster {
+    let mut cluster = Cluster::with_voters(&[1, 2]);
+    cluster.kill(2);
+    cluster.wipe(1);
+    cluster.seeds.clear();
+    cluster.bootstrap(1);
+    cluster.expect(1, "put name Grace", "ok");
+    cluster
+}
+
+/// Node 1 has moved, so only gossip reaches it.
+pub(crate) fn gossip_rejects_a_node_of_an_earlier_bootstrap() {
+    let mut cluster = bootstrap_twice();
+    cluster.kill(1);
+    cluster.addresses[1] = free_address();
+    cluster.start(1);
+
+    cluster.seeds = vec![1];
+    cluster.start(2);
+    cluster.nodes[&1].wait_for(&format!("{} {FOREIGN}", cluster.addresses[2]));
+    cluster.nodes[&2].wait_for(&format!("{} {FOREIGN}", cluster.addresses[1]));
+
+    // A new node does not guess which cluster is the right one.
+    cluster.seeds = vec![1, 2];
+    let undecided = Process::start(cluster.command(3));
+    undecided.wait_for("the seeds belong to different clusters");
+    drop(undecided);
+    assert!(!cluster.path(3).exists());
+
+    cluster.seeds = vec![1];
+    cluster.start(3);
+    cluster.wait_for_voters(&[1, 3]);
+    assert_eq!(cluster.nodes[&2].ask("members"), "voters [n1, n2], no leader");
+
+    cluster.wipe(2);
+    cluster.start(2);
+    cluster.wait_for_voters(&[1, 2, 3]);
+    cluster.expect(2, "get name", r#""Grace""#);
+}
+
+/// Node 2 has no seeds, so only Raft reaches node 1.
+pub(crate) fn a_connection_rejects_a_node_of_an_earlier_bootstrap() {
+    let mut cluster = bootstrap_twice();
+    cluster.start(2);
+    cluster.nodes[&1].wait_for(&format!("n2 {FOREIGN}"));
+    cluster.nodes[&2].wait_for(&format!("n1 {FOREIGN}"));
+    assert_eq!(cluster.nodes[&2].ask("members"), "voters [n1, n2], no leader");
+
+    // The node does not rely on its peer's check.
+    let (mut stream, own) = cluster.connect(1);
+    write_frame(&mut stream, &(PROTOCOL, ClusterId { random: !own.random, ..own }, NodeId(2))).unwrap();
+    let vote = Message { term: Term(1), body: Body::PreVote { last: LogId::ZERO } };
+    eventually("the node closes the connection", || write_frame(&mut stream, &vote).err());
+}
+
+pub(crate) fn all_nodes_move_and_then_lose_their_seeds() {
+    let mut cluster = Cluster::with_voters(&[1, 2, 3]);
+    cluster.nodes.clear();
+    cluster.addresses = [(); 5].map(|()| free_address());
+    for id in 1..=3 {
+        cluster.start(id);
+    }
+    cluster.wait_for_voters(&[1, 2, 3]);
+
+    // The leader stores the new addresses before it adds a higher id. After a read, a node has them on disk.
+    cluster.start(4);
+    cluster.wait_for_voters(&[1, 2, 3, 4]);
+    for id in 1..=4 {
+        cluster.expect(id, "get name", r#""Ada""#);
+    }
+
+    cluster.nodes.clear();
+    cluster.seeds.clear();
+    for id in 1..=4 {
+        cluster.start(id);
+    }
+    cluster.expect(3, "get name", r#""Ada""#);
+}
+
+pub(crate) fn a_node_that_leaves_stays_while_it_is_a_voter() {
+    let mut cluster = Cluster::with_voters(&[1, 2, 3]);
+    cluster.wipe(3);
+    cluster.expect(2, "leave", "ok");
+    cluster.nodes[&2].wait_for("is still a voter");
+    cluster.expect(1, "put name Grace", "ok");
+
+    // Now its input ends immediately.
+    cluster.kill(2);
+    let mut command = cluster.command(2);
+    command.stdin(Stdio::null());
+    cluster.nodes.insert(2, Process::start(command));
+    cluster.nodes[&2].wait_for("is still a voter");
+    cluster.expect(1, "get name", r#""Grace""#);
+
+    cluster.start(3);
+    cluster.wait_for_removal(2);
+    cluster.wait_for_voters(&[1, 3]);
+    cluster.expect(3, "get name", r#""Grace""#);
+}
+
+pub(crate) fn a_leader_leaves_and_is_not_added_again() {
+    let mut cluster = Cluster::with_voters(&[1, 2, 3]);
+    let leader = cluster.wait_for_voters(&[1, 2, 3]);
+    let others: Vec<_> = (1..=3).filter(|id| *id != leader).collect();
+    eventually("the leave is accepted", || {
+        cluster.nodes[&leader].send("leave");
+        let response = cluster.nodes[&leader].lines().next();
+        response.is_none_or(|response| response == "ok" || response.contains("not a member")).then_some(())
+    });
+    cluster.wait_for_removal(leader);
+    cluster.wait_for_voters(&others);
+
+    cluster.wipe(leader);
+    cluster.start(leader);
+    cluster.wait_for_removal(leader);
+    cluster.wait_for_voters(&others);
+    cluster.expect(others[0], "get name", r#""Ada""#);
+}
+
+pub(crate) fn an_operator_removes_a_node_whose_address_is_reused() {
+    let mut cluster = Cluster::with_voters(&[1, 2, 3]);
+    cluster.kill(3);
+    cluster.addresses.swap(3, 4);
+    cluster.start(4);
+    eventually("the leader does not send node 3's messages to node 4", || {
+        cluster.nodes.values().find(|node| node.output().contains("n4 has that address"))
+    });
+
+    assert_eq!(cluster.nodes[&1].ask("remove 9"), "error: n9 is not a member");
+    eventually("the removal is accepted", || {
+        Some(cluster.nodes[&1].ask("remove 3")).filter(|it| it == "ok" || it.contains("n3 is not a member"))
+    });
+    cluster.wait_for_voters(&[1, 2, 4]);
+
+    cluster.start(3);
+    cluster.wait_for_removal(3);
+}
+
+pub(crate) fn a_wiped_first_node_waits_for_its_cluster() {
+    let mut cluster = Cluster::with_voters(&[1, 2, 3]);
+    cluster.kill(3);
+    cluster.wipe(1);
+    assert_fails(cluster.command(1).arg("--bootstrap"), "a seed already runs the cluster");
+
+    cluster.start(1);
+    assert_eq!(cluster.nodes[&1].ask("members"), WAITING);
+    cluster.start(3);
+    cluster.wait_for_voters(&[1, 2, 3]);
+    cluster.expect(1, "get name", r#""Ada""#);
+}
+
+pub(crate) fn a_bootstrap_works_after_a_start_without_the_flag() {
+    let mut cluster = Cluster::new();
+    let waiting = Process::start(cluster.command(1));
+    waiting.wait_for("start one node with --bootstrap");
+    drop(waiting);
+
+    cluster.bootstrap(1);
+    cluster.expect(1, "put name Ada", "ok");
+}
+
+pub(crate) fn a_bootstrap_names_the_remedy_for_a_used_directory() {
+    let remedy = "start it without --bootstrap";
+    let mut cluster = Cluster::with_voters(&[1]);
+    cluster.seeds.clear();
+    assert_fails(cluster.command(1).arg("--bootstrap"), remedy);
+    cluster.kill(1);
+    assert_fails(cluster.command(1).arg("--bootstrap"), "already belongs to the cluster");
+
+    // This is what an interrupted bootstrap leaves, or a lost WAL.
+    let format = fs::read(cluster.path(1).join("FORMAT")).unwrap();
+    let saved = cluster.path(0);
+    fs::rename(cluster.path(1), &saved).unwrap();
+    fs::create_dir(cluster.path(1)).unwrap();
+    fs::write(cluster.path(1).join("FORMAT"), &format).unwrap();
+    assert_fails(cluster.command(1).arg("--bootstrap"), remedy);
+    cluster.start(1);
+    assert_eq!(cluster.nodes[&1].ask("members"), WAITING);
+    cluster.kill(1);
+    assert_fails(cluster.command(1).arg("--bootstrap"), remedy);
+
+    // A WAL whose cluster id is corrupt or lost gets no other one.
+    cluster.wipe(1);
+    fs::rename(&saved, cluster.path(1)).unwrap();
+    fs::write(cluster.path(1).join("FORMAT"), "").unwrap();
+    assert_fails(cluster.command(1).arg("--bootstrap"), remedy);
+    fs::remove_file(cluster.path(1).join("FORMAT")).unwrap();
+    assert_fails(cluster.command(1).arg("--bootstrap"), remedy);
+
+    fs::write(cluster.path(1).join("FORMAT"), &format).unwrap();
+    cluster.start(1);
+    cluster.expect(1, "get name", r#""Ada""#);
+}
+
+pub(crate) fn a_second_process_with_the_same_id_exits() {
+    let mut cluster = Cluster::with_voters(&[1, 2]);
+    let original = cluster.nodes.remove(&2).unwrap();
+    let mut command = child("discovery");
+    command.args(["2", &cluster.addresses[4]]).arg(cluster.path(4)).args(["--seeds", &cluster.addresses[1]]);
+    let (twin, _) = Process::server(&mut command);
+    eventually("one of the two exits", || {
+        [&twin, &original].into_iter().find(|node| node.output().contains("has the same id"))
+    });
+}
+
+/// A reset shows that the system has discarded what it had not sent yet.
+pub(crate) fn a_killed_node_resets_its_connections() {
+    let mut cluster = Cluster::with_voters(&[1, 2]);
+    let (_, id) = cluster.connect(1);
+    cluster.kill(2);
+    let listener = eventually("the port is free", || TcpListener::bind(&cluster.addresses[2]).ok());
+
+    let mut stream = eventually("node 1 sends a message", || {
+        let (mut stream, _) = listener.accept().ok()?;
+        write_frame(&mut stream, &(PROTOCOL, id, NodeId(2))).ok()?;
+        read_frame::<([u8; 11], ClusterId, NodeId)>(&mut stream).ok()?;
+        read_frame::<Message>(&mut stream).ok()?;
+        Some(stream)
+    });
+    cluster.kill(1);
+    assert!(stream.read_to_end(&mut Vec::new()).is_err());
+}
+
+pub(crate) fn bad_arguments_get_a_message_and_leave_no_directory() {
+    let cluster = Cluster::new();
+    let free = cluster.addresses[1].as_str();
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let taken = listener.local_addr().unwrap().to_string();
+
+    let cases: [(&str, &str, &[&str], &str); 9] = [
+        ("one", free, &["--bootstrap"], "invalid node id"),
+        ("18446744073709551615", free, &["--bootstrap"], "reserved"),
+        ("1", "7000", &["--bootstrap"], "that other nodes can reach"),
+        ("1", "0.0.0.0:7000", &["--bootstrap"], "that other nodes can reach"),
+        ("1", "127.0.0.1:0", &["--bootstrap"], "that other nodes can reach"),
+        ("1", &taken, &["--bootstrap"], "cannot listen on"),
+        ("1", free, &["--seeds", "localhost"], "that other nodes can reach"),
+        ("1", free, &[], "needs --seeds"),
+        ("1", free, &["--seeds", free], "needs --seeds"),
+    ];
+    for (id, address, flags, message) in cases {
+        assert_fails(child("discovery").args([id, address]).arg(cluster.path(1)).args(flags), message);
+        assert!(!cluster.path(1).exists(), "{id} {address} {flags:?}");
+    }
+
+    let help = child("discovery").arg("--help").output().unwrap();
+    assert!(String::from_utf8_lossy(&help.stdout).contains("does not authenticate"));
+}
+
+pub(crate) fn bad_lines_get_a_message() {
+    let cluster = Cluster::with_voters(&[1]);
+    let long = format!("put name {}", "x".repeat(100_000));
+    for (line, message) in [
+        (&b""[..], "the commands are"),
+        (b"put name", "the commands are"),
+        (b"put  name", "the commands are"),
+        (b"get two keys", "the commands are"),
+        (b"leave now", "the commands are"),
+        (b"remove \x1b[2J", "invalid node id"),
+        (b"get \xff", "utf-8"),
+        (long.as_bytes(), "at most 4096 bytes"),
+    ] {
+        cluster.nodes[&1].send(line);
+        let response = cluster.nodes[&1].line();
+        assert!(response.starts_with("error: ") && response.contains(message), "{response}");
+    }
+
+    cluster.expect(1, "get name", r#""Ada""#);
+    cluster.expect(1, "get other", "not set");
+    cluster.expect(1, "put name \x1b[2J  tea\r", "ok");
+    cluster.expect(1, "get name", r#""\u{1b}[2J  tea""#);
+}
+
+pub(crate) fn bad_datagrams_and_connections_are_dropped() {
+    let mut cluster = Cluster::with_voters(&[1]);
+    let (_, id) = cluster.connect(1);
+    let socket = UdpSocket::bind("127.0.0.1:0").unwrap();
+    let empty = postcard::to_allocvec(&(PROTOCOL, id, true)).unwrap();
+    for length in 0..=empty.len() {
+        socket.send_to(&empty[..length], &cluster.addresses[1]).unwrap();
+    }
+    socket.send_to(&[0xff; 4_000], &cluster.addresses[1]).unwrap();
+
+    // The node does not wait for the rest of a frame that is too long.
+    for bytes in [&b"GET / HTTP/1.1\r\n\r\n"[..], &[0xff; 4], &[0, 0, 0, 1, 0xff]] {
+        let (mut stream, _) = cluster.connect(1);
+        stream.write_all(bytes).unwrap();
+        eventually("the node closes the connection", || stream.write_all(&[0]).err());
+    }
+
+    let mut open = Vec::new();
+    eventually("the node limits its connections", || {
+        open.extend((0..20).map(|_| TcpStream::connect(&cluster.addresses[1]).unwrap()));
+        open.drain(..open.len().saturating_sub(300));
+        cluster.nodes[&1].output().contains("too many are open").then_some(())
+    });
+    drop(open);
+
+    cluster.start(2);
+    cluster.wait_for_voters(&[1, 2]);
+    cluster.expect(2, "get name", r#""Ada""#);
+}
