@@ -43,7 +43,7 @@ impl Console {
             return Err(format!("a line has at most {LINE_BYTES_MAX} bytes").into());
         }
 
-        let operation = match str::from_utf8(line)?.trim().splitn(3, ' ').collect::<Vec<_>>()[..] {
+        let operation = match std::str::from_utf8(line)?.trim().splitn(3, ' ').collect::<Vec<_>>()[..] {
             ["members"] => return self.query(describe),
             ["get", key] => {
                 self.call(Command::Read)?;

@@ -102,5 +102,5 @@ fn address(runner: &mut Runner<Node>, id: NodeId) -> Option<SocketAddr> {
 }
 
 fn parse(address: &Bytes) -> Option<SocketAddr> {
-    str::from_utf8(address).ok()?.parse().ok()
+    std::str::from_utf8(address).ok()?.parse().ok()
 }

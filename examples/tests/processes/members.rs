@@ -272,7 +272,11 @@ pub(crate) fn a_wiped_first_node_waits_for_its_cluster() {
 
     cluster.start(1);
     assert_eq!(cluster.nodes[&1].ask("members"), WAITING);
+    cluster.nodes[&1].send("get name");
     cluster.start(3);
+    let response = cluster.nodes[&1].line();
+    assert!(response == r#""Ada""# || response.starts_with("error: "), "{response}");
+
     cluster.wait_for_voters(&[1, 2, 3]);
     cluster.expect(1, "get name", r#""Ada""#);
 }
