@@ -1,30 +1,27 @@
 //! Reads commands from standard input, one at a time, and prints a line for each.
 
-use std::io::{self, BufRead as _, Read as _, Write as _};
-use std::sync::{Arc, Mutex, mpsc};
+use std::{io, io::BufRead as _, io::Read as _, io::Write as _, sync::Arc, sync::Mutex, sync::mpsc};
 
-use quorate_journal::{Inbox, NodeId, Tag};
+use quorate_journal::{Inbox, Tag};
 use quorate_machine::Either::Second;
 use quorate_raft::node::{Command, Event, RaftNode};
 
 use super::{Result, map::Map, map::Operation, recipe::Node};
 
 pub(super) const COMMANDS: &str = "the commands are put KEY VALUE, get KEY, members, leave and remove ID";
-/// The event loop uses the tags below this one.
-pub(super) const FIRST_TAG: Tag = Tag(1 << 63);
+/// One command runs at a time, so one tag is enough. The event loop's own tags begin at 1.
+pub(super) const TAG: Tag = Tag(0);
 const LINE_BYTES_MAX: usize = 4096;
 
 pub(super) struct Console {
-    pub(super) id: NodeId,
     pub(super) inbox: Inbox<Node>,
     pub(super) map: Arc<Mutex<Map>>,
     pub(super) outcomes: mpsc::Receiver<Event>,
-    pub(super) next_tag: Tag,
 }
 
 impl Console {
     /// The node keeps running after the end of the input, since the others may need its vote.
-    pub(super) fn run(mut self) -> io::Result<()> {
+    pub(super) fn run(self) -> io::Result<()> {
         let mut input = io::stdin().lock();
         let mut line = Vec::new();
         while input.by_ref().take(LINE_BYTES_MAX as u64 + 1).read_until(b'\n', &mut line)? > 0 {
@@ -38,7 +35,7 @@ impl Console {
         Ok(())
     }
 
-    fn execute(&mut self, line: &[u8]) -> Result<String> {
+    fn execute(&self, line: &[u8]) -> Result<String> {
         if line.len() > LINE_BYTES_MAX {
             return Err(format!("a line has at most {LINE_BYTES_MAX} bytes").into());
         }
@@ -51,7 +48,7 @@ impl Console {
                 return Ok(map.values.get(key).map_or("not set".into(), |value| format!("{value:?}")));
             }
             ["put", key, value] if !key.is_empty() => Operation::Put { key: key.into(), value: value.into() },
-            ["leave"] => Operation::Remove { id: self.id },
+            ["leave"] => Operation::Remove { id: self.query(|raft| raft.status().id)? },
             ["remove", id] => {
                 // A removal is permanent, so it must not affect a mistyped id.
                 let id = id.parse()?;
@@ -66,9 +63,8 @@ impl Console {
         Ok("ok".into())
     }
 
-    fn call(&mut self, command: Command) -> Result<()> {
-        self.inbox.submit(self.next_tag, Second(command))?;
-        self.next_tag.0 += 1;
+    fn call(&self, command: Command) -> Result<()> {
+        self.inbox.submit(TAG, Second(command))?;
         match self.outcomes.recv()? {
             Event::Proposed { .. } | Event::Readable { .. } => Ok(()),
             Event::Rejected { error, .. } => Err(format!("rejected: {}", error.reason).into()),

@@ -1,8 +1,7 @@
 //! The event loop. It performs the outputs of the `Runner`, and passes the events to the map and the recipe.
 
 use std::sync::{Arc, Mutex, mpsc::Sender};
-use std::time::{Duration, Instant};
-use std::{collections::BTreeMap, net::SocketAddr, task::Poll};
+use std::{collections::BTreeMap, net::SocketAddr, task::Poll, time::Duration, time::Instant};
 
 use quorate_gossip as gossip;
 use quorate_journal::{Bytes, NodeId, Output, Runner, Tag};
@@ -66,7 +65,7 @@ impl Driver {
         match event {
             First(gossip::Event::Replaced { by }) => return Err(format!("{by:?} has the same id").into()),
             First(event) => self.routes.extend(event.route()),
-            Second(event) if event.tag() >= Some(console::FIRST_TAG) => self.replies.send(event)?,
+            Second(event) if event.tag() == Some(console::TAG) => self.replies.send(event)?,
             Second(event) => {
                 let response = self.map.lock().expect("no panic").observe(&event)?;
                 if let Some(command) = response {
@@ -91,7 +90,7 @@ impl Driver {
             }
             let recent = node.second().last_ignored().filter(|ignored| now.since(ignored.at) < 4 * TICK);
             if let Some(ignored) = recent.filter(|ignored| ignored.reason.needs_operator()) {
-                warn(ignored.to_string());
+                warn(&ignored.to_string());
             }
         });
     }

@@ -45,11 +45,9 @@ struct Options {
 }
 
 pub(crate) fn main() -> ExitCode {
-    if let Err(error) = start::run(&Options::parse()) {
-        eprintln!("error: {error}");
-        return ExitCode::FAILURE;
-    }
-    ExitCode::SUCCESS
+    let Err(error) = start::run(&Options::parse()) else { return ExitCode::SUCCESS };
+    eprintln!("error: {error}");
+    ExitCode::FAILURE
 }
 
 fn parse_address(text: &str) -> std::result::Result<SocketAddr, &'static str> {

@@ -8,8 +8,8 @@ use quorate_journal::{Durable, Folder, Identity, Limits, Runner};
 use quorate_machine::{Either::First, Time};
 use quorate_raft::node::Builder;
 
-use super::{Options, Result, cluster::ClusterId, log::warn, recipe::Discovery, tcp, udp::Udp};
-use super::{console::Console, console::FIRST_TAG, driver::Driver};
+use super::{Options, Result, cluster::ClusterId, console::Console, driver::Driver};
+use super::{log::warn, recipe::Discovery, tcp, udp::Udp};
 
 const ELECTION_TIMEOUT: Duration = Duration::from_secs(1);
 /// Raise it to twice the size of the map, if that is more.
@@ -44,12 +44,15 @@ pub(super) fn run(options: &Options) -> Result<()> {
     let udp = Udp { cluster, socket: socket.try_clone()? };
     let inbox = runner.inbox();
     thread::spawn(move || Udp { cluster, socket }.keep_receiving(&inbox));
-    let tcp = tcp::Tcp::start(tcp::Greeting { cluster, id }, listener, runner.inbox());
+
+    let tcp = tcp::Tcp { own: tcp::Greeting { cluster, id }, queues: [].into() };
+    let inbox = Arc::new(runner.inbox());
+    thread::spawn(move || tcp::accept(tcp.own, &listener, &inbox));
     println!("{id} runs in the cluster {cluster}");
 
     let map = Arc::default();
     let (replies, outcomes) = mpsc::channel();
-    let console = Console { id, inbox: runner.inbox(), map: Arc::clone(&map), outcomes, next_tag: FIRST_TAG };
+    let console = Console { inbox: runner.inbox(), map: Arc::clone(&map), outcomes };
     thread::spawn(|| console.run());
 
     let discovery = Discovery::new(id, address.to_string().into());

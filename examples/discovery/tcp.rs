@@ -27,17 +27,12 @@ pub(super) struct Greeting {
 }
 
 pub(super) struct Tcp {
-    own: Greeting,
+    pub(super) own: Greeting,
     /// Each has a thread, which ends when its queue is dropped.
     pub(super) queues: BTreeMap<(NodeId, SocketAddr), SyncSender<Message>>,
 }
 
 impl Tcp {
-    pub(super) fn start(own: Greeting, listener: TcpListener, inbox: Inbox<Node>) -> Self {
-        thread::spawn(move || accept(own, &listener, &Arc::new(inbox)));
-        Self { own, queues: BTreeMap::new() }
-    }
-
     /// Drops the message if the peer's queue is full, so that a slow peer does not delay the others.
     pub(super) fn send(&mut self, to: NodeId, address: SocketAddr, message: Message) {
         let own = self.own;
@@ -70,7 +65,7 @@ fn keep_sending(own: Greeting, to: NodeId, address: SocketAddr, messages: &Recei
 
     for first in messages {
         if let Err(error) = send_until_idle(first) {
-            warn(format!("cannot reach {to} at {address}: {error}"));
+            warn(&format!("cannot reach {to} at {address}: {error}"));
             thread::sleep(RETRY_INTERVAL);
             while messages.try_recv().is_ok() {} // these are stale by now
         }
@@ -84,7 +79,7 @@ pub(super) fn connect(address: SocketAddr) -> Result<(TcpStream, Greeting)> {
     Ok((stream, peer))
 }
 
-fn accept(own: Greeting, listener: &TcpListener, inbox: &Arc<Inbox<Node>>) {
+pub(super) fn accept(own: Greeting, listener: &TcpListener, inbox: &Arc<Inbox<Node>>) {
     loop {
         match listener.accept() {
             Ok((stream, _)) if Arc::strong_count(inbox) <= CONNECTIONS_MAX => {

@@ -15,9 +15,8 @@ pub(super) struct Udp {
 
 impl Udp {
     pub(super) fn send(&self, address: SocketAddr, message: Option<&Message>) {
-        if let Ok(datagram) = postcard::to_allocvec(&(PROTOCOL, self.cluster, message)) {
-            let _ = self.socket.send_to(&datagram, address); // gossip tolerates loss
-        }
+        let Ok(datagram) = postcard::to_allocvec(&(PROTOCOL, self.cluster, message)) else { return };
+        let _ = self.socket.send_to(&datagram, address); // gossip tolerates loss
     }
 
     pub(super) fn keep_receiving(&self, inbox: &Inbox<Node>) {
@@ -28,7 +27,7 @@ impl Udp {
             let Ok((PROTOCOL, cluster, message)) = datagram else { continue };
 
             if let Err(reason) = self.cluster.admit(source, cluster) {
-                warn(reason);
+                warn(&reason);
                 if message.is_some() {
                     self.send(source, None); // so that the sender logs the reason too
                 }
