@@ -1,7 +1,7 @@
 //! The example `discovery`: nodes that find each other, move, lose their directories and leave.
 
 use std::collections::BTreeMap;
-use std::io::{Read as _, Write as _};
+use std::io::{self, Read as _, Write as _};
 use std::net::{TcpListener, TcpStream, UdpSocket};
 use std::{fs, path::PathBuf, process::Command, process::Stdio};
 
@@ -333,6 +333,26 @@ pub(crate) fn a_second_process_with_the_same_id_exits() {
     eventually("one of the two exits", || {
         [&twin, &original].into_iter().find(|node| node.output().contains("has the same id"))
     });
+}
+
+/// As after a full disk, or once the program that reads the log has exited.
+pub(crate) fn a_node_reconnects_although_it_cannot_write_its_log() {
+    let (reader, writer) = io::pipe().unwrap();
+    drop(reader);
+
+    let mut cluster = Cluster::new();
+    let node = Process::interactive(cluster.command(1).arg("--bootstrap").stderr(writer));
+    node.line();
+    cluster.nodes.insert(1, node);
+    cluster.start(2);
+    cluster.wait_for_voters(&[1, 2]);
+
+    // While the read waits, node 1 fails to reach node 2, and tries to log that.
+    cluster.kill(2);
+    assert!(cluster.nodes[&1].ask("get name").starts_with("error: "));
+
+    cluster.start(2);
+    cluster.expect(2, "put name Ada", "ok");
 }
 
 /// A reset shows that the system has discarded what it had not sent yet.
