@@ -46,7 +46,7 @@ pub(super) fn run(options: &Options) -> Result<()> {
     thread::spawn(move || Udp { cluster, socket }.keep_receiving(&inbox));
 
     let tcp = tcp::Tcp { own: tcp::Greeting { cluster, id }, queues: [].into() };
-    let inbox = Arc::new(runner.inbox());
+    let inbox = runner.inbox();
     thread::spawn(move || tcp::accept(tcp.own, &listener, &inbox));
     println!("{id} runs in the cluster {cluster}");
 

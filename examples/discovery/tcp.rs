@@ -2,8 +2,8 @@
 //! messages. They may be lost, because Raft retransmits.
 
 use std::net::{SocketAddr, TcpListener, TcpStream};
-use std::sync::mpsc::{self, Receiver, SyncSender};
-use std::{collections::BTreeMap, io::Read, io::Write, sync::Arc, thread, time::Duration};
+use std::sync::{Arc, Mutex, mpsc, mpsc::Receiver, mpsc::SyncSender};
+use std::{collections::BTreeMap, collections::BTreeSet, io::Read, io::Write, thread, time::Duration};
 
 use quorate_journal::{Inbox, NodeId};
 use quorate_machine::Either::Second;
@@ -19,6 +19,8 @@ const CONNECTIONS_MAX: usize = 256;
 /// How long connecting, reading or writing may make no progress.
 const STALL_TIMEOUT: Duration = Duration::from_secs(5);
 const RETRY_INTERVAL: Duration = Duration::from_millis(100);
+
+type Peers = Mutex<BTreeSet<NodeId>>;
 
 #[derive(Clone, Copy, Serialize, Deserialize)]
 pub(super) struct Greeting {
@@ -79,12 +81,14 @@ pub(super) fn connect(address: SocketAddr) -> Result<(TcpStream, Greeting)> {
     Ok((stream, peer))
 }
 
-pub(super) fn accept(own: Greeting, listener: &TcpListener, inbox: &Arc<Inbox<Node>>) {
+pub(super) fn accept(own: Greeting, listener: &TcpListener, inbox: &Inbox<Node>) {
+    let peers = Arc::new(Peers::default());
     loop {
         match listener.accept() {
-            Ok((stream, _)) if Arc::strong_count(inbox) <= CONNECTIONS_MAX => {
-                let inbox = Arc::clone(inbox);
-                thread::spawn(move || _ = receive(own, stream, &inbox));
+            Ok((stream, _)) if Arc::strong_count(&peers) <= CONNECTIONS_MAX => {
+                let inbox = inbox.clone();
+                let peers = Arc::clone(&peers);
+                thread::spawn(move || _ = receive(own, stream, &inbox, &peers));
             }
             Ok(_) => warn("closing new connections, because too many are open"),
             Err(_) => thread::sleep(RETRY_INTERVAL), // the process may be out of file descriptors
@@ -92,15 +96,22 @@ pub(super) fn accept(own: Greeting, listener: &TcpListener, inbox: &Arc<Inbox<No
     }
 }
 
-/// Receives until the connection fails or delivers anything invalid.
-fn receive(own: Greeting, mut stream: TcpStream, inbox: &Inbox<Node>) -> Result<()> {
+/// Receives until an error. Each of the `peers` gets one connection, or two processes could act as one voter.
+fn receive(own: Greeting, mut stream: TcpStream, inbox: &Inbox<Node>, peers: &Peers) -> Result<()> {
     configure(&stream)?;
     write_frame(&mut stream, &(PROTOCOL, own))?;
     let (PROTOCOL, Greeting { cluster, id }) = read_frame(&mut stream)? else { return Ok(()) };
     own.cluster.admit(id, cluster).inspect_err(|reason| warn(reason))?;
-    loop {
-        inbox.receive(id, Second(read_frame(&mut stream)?))?;
+    if !peers.lock().expect("no panic").insert(id) {
+        warn(&format!("{id} is already connected, so two processes may have that id"));
+        return Ok(());
     }
+
+    while let Ok(message) = read_frame(&mut stream) {
+        inbox.receive(id, Second(message))?;
+    }
+    peers.lock().expect("no panic").remove(&id);
+    Ok(())
 }
 
 fn configure(stream: &TcpStream) -> std::io::Result<()> {

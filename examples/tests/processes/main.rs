@@ -254,6 +254,10 @@ fn main() -> ExitCode {
             "members::a_node_reconnects_although_it_cannot_write_its_log",
             members::a_node_reconnects_although_it_cannot_write_its_log
         ),
+        test(
+            "members::a_node_accepts_one_connection_for_each_id",
+            members::a_node_accepts_one_connection_for_each_id
+        ),
         test("members::a_killed_node_resets_its_connections", members::a_killed_node_resets_its_connections),
         test(
             "members::bad_arguments_get_a_message_and_leave_no_directory",

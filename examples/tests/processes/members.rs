@@ -355,6 +355,20 @@ pub(crate) fn a_node_reconnects_although_it_cannot_write_its_log() {
     cluster.expect(2, "put name Ada", "ok");
 }
 
+/// Gossip takes a moment to stop one of two processes, in which both would acknowledge writes as one voter.
+pub(crate) fn a_node_accepts_one_connection_for_each_id() {
+    let cluster = Cluster::with_voters(&[1]);
+    let mut streams = [(); 2].map(|()| {
+        let (mut stream, own) = cluster.connect(1);
+        write_frame(&mut stream, &(PROTOCOL, own, NodeId(2))).unwrap();
+        stream
+    });
+
+    let vote = Message { term: Term(1), body: Body::PreVote { last: LogId::ZERO } };
+    eventually("the node closes one", || streams.iter_mut().find_map(|it| write_frame(it, &vote).err()));
+    cluster.nodes[&1].wait_for("n2 is already connected");
+}
+
 /// A reset shows that the system has discarded what it had not sent yet.
 pub(crate) fn a_killed_node_resets_its_connections() {
     let mut cluster = Cluster::with_voters(&[1, 2]);
