@@ -87,6 +87,8 @@ impl Driver {
             self.routes.retain(|id, _| node.first().member(*id).is_some());
             if removed.contains(&self.id) && node.second().members().voters().contains(self.id) {
                 warn("this node is leaving, but is still a voter. Keep it running until it exits");
+            } else if removed.contains(&self.id) || node.second().is_rejoining() {
+                warn("waiting for a leader. If this lasts, check the voters, the seeds and the UDP port");
             }
             let recent = node.second().last_ignored().filter(|ignored| now.since(ignored.at) < 4 * TICK);
             if let Some(ignored) = recent.filter(|ignored| ignored.reason.needs_operator()) {

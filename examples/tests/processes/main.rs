@@ -258,6 +258,10 @@ fn main() -> ExitCode {
             "members::a_node_accepts_one_connection_for_each_id",
             members::a_node_accepts_one_connection_for_each_id
         ),
+        test(
+            "members::a_removed_node_says_that_it_waits_for_gossip",
+            members::a_removed_node_says_that_it_waits_for_gossip
+        ),
         test("members::a_killed_node_resets_its_connections", members::a_killed_node_resets_its_connections),
         test(
             "members::bad_arguments_get_a_message_and_leave_no_directory",

@@ -15,6 +15,7 @@ use crate::discovery::cluster::{ClusterId, PROTOCOL};
 use crate::raft_sqlite::tcp::{read_frame, write_frame};
 
 const FOREIGN: &str = "belongs to another cluster";
+const NO_LEADER: &str = "waiting for a leader";
 const REMOVED: &str = "is removed from the cluster";
 const WAITING: &str = "this node is waiting to be added, or catching up";
 
@@ -308,6 +309,7 @@ pub(crate) fn a_bootstrap_names_the_remedy_for_a_used_directory() {
     assert_fails(cluster.command(1).arg("--bootstrap"), remedy);
     cluster.start(1);
     assert_eq!(cluster.nodes[&1].ask("members"), WAITING);
+    cluster.nodes[&1].wait_for(NO_LEADER);
     cluster.kill(1);
     assert_fails(cluster.command(1).arg("--bootstrap"), remedy);
 
@@ -367,6 +369,24 @@ pub(crate) fn a_node_accepts_one_connection_for_each_id() {
     let vote = Message { term: Term(1), body: Body::PreVote { last: LogId::ZERO } };
     eventually("the node closes one", || streams.iter_mut().find_map(|it| write_frame(it, &vote).err()));
     cluster.nodes[&1].wait_for("n2 is already connected");
+}
+
+/// Without seeds, only Raft connects the nodes, so the leader's broadcast does not arrive.
+pub(crate) fn a_removed_node_says_that_it_waits_for_gossip() {
+    let mut cluster = Cluster::with_voters(&[1, 2]);
+    cluster.nodes.clear();
+    cluster.seeds.clear();
+    cluster.start(1);
+    cluster.start(2);
+    eventually("the leave is accepted", || {
+        Some(cluster.nodes[&2].ask("leave")).filter(|it| it == "ok" || it.contains("not a member"))
+    });
+    cluster.nodes[&2].wait_for(NO_LEADER);
+
+    cluster.kill(2);
+    cluster.seeds = vec![1];
+    cluster.start(2);
+    cluster.wait_for_removal(2);
 }
 
 /// A reset shows that the system has discarded what it had not sent yet.
