@@ -6,7 +6,13 @@ use siphasher::sip::SipHasher24;
 #[doc(alias = "Probability")]
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-pub struct Chance(u32);
+pub struct Chance(#[cfg_attr(feature = "serde", serde(deserialize_with = "at_most_a_million"))] u32);
+
+#[cfg(feature = "serde")]
+fn at_most_a_million<'de, D: serde::Deserializer<'de>>(deserializer: D) -> Result<u32, D::Error> {
+    let ppm = serde::Deserialize::deserialize(deserializer)?;
+    Ok(Chance::ppm(ppm).as_ppm())
+}
 
 impl Chance {
     /// Probability 0.
