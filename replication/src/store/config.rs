@@ -6,6 +6,8 @@ use thiserror::Error;
 
 /// The settings of one node. Sizes are in bytes; the defaults suit a local network.
 ///
+/// With the feature `serde`, you can read them from a [file](quorate_machine::driving#configuration-files).
+///
 /// ```
 /// use std::time::Duration;
 /// use quorate_replication::{NodeId, store::Config};

@@ -13,9 +13,9 @@ use super::Config;
 struct Fields {
     id: NodeId,
     members: Vec<NodeId>,
-    #[serde(default = "compare_every")]
+    #[serde(default = "compare_every", deserialize_with = "quorate_machine::settings::duration")]
     compare_every: Duration,
-    #[serde(default = "give_up_after")]
+    #[serde(default = "give_up_after", deserialize_with = "quorate_machine::settings::duration")]
     give_up_after: Duration,
     #[serde(default = "requests_max")]
     requests_max: usize,

@@ -3,7 +3,8 @@ use core::time::Duration;
 use quorate_machine::NodeId;
 use thiserror::Error;
 
-/// The settings of one node. With the feature `serde`, all fields but `id` are optional. A
+/// The settings of one node. With the feature `serde`, you can read them from a
+/// [file](quorate_machine::driving#configuration-files), in which all fields but `id` are optional. A
 /// [`Builder`](super::Builder) has further settings.
 ///
 /// ```
@@ -28,7 +29,10 @@ pub struct Config {
     /// unreachable. The outcome is then unknown until it is back. If you cannot wait for that, add this node
     /// as a second participant, and have it vote [`ReadOnly`](super::Vote::ReadOnly).
     #[doc(alias = "prepare_timeout")]
-    #[cfg_attr(feature = "serde", serde(default = "default::vote_timeout"))]
+    #[cfg_attr(
+        feature = "serde",
+        serde(default = "default::vote_timeout", deserialize_with = "quorate_machine::settings::duration")
+    )]
     pub vote_timeout: Duration,
     /// The retransmission timeout. It doubles with each retry, up to 32 times this value. Set it to several
     /// times the sum of the round-trip time and a disk sync. Default: 200 ms.
@@ -37,7 +41,10 @@ pub struct Config {
     /// participant has voted on a later one, or shows that it lacks this one, or else singly and with
     /// backoff. Under such a load, a one-phase transaction can time out if its request is lost while all other
     /// transactions at its participant wait for locks.
-    #[cfg_attr(feature = "serde", serde(default = "default::resend_after"))]
+    #[cfg_attr(
+        feature = "serde",
+        serde(default = "default::resend_after", deserialize_with = "quorate_machine::settings::duration")
+    )]
     pub resend_after: Duration,
     /// The maximum size of a participant's payload, in bytes. It must be the same on all nodes. Default: 1
     /// MiB.

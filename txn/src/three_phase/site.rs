@@ -25,6 +25,7 @@ pub struct Config {
     pub nodes: Vec<NodeId>,
     /// A node that does not respond within this time is assumed to have crashed. If it has not, nodes can
     /// decide differently. So it must exceed a round trip plus the disk syncs on both nodes.
+    #[cfg_attr(feature = "serde", serde(deserialize_with = "quorate_machine::settings::duration"))]
     pub timeout: Duration,
 }
 

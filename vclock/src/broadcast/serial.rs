@@ -16,7 +16,7 @@ struct Fields {
     founders: Vec<NodeId>,
     #[serde(default)]
     contacts: Vec<NodeId>,
-    #[serde(default = "digest_interval")]
+    #[serde(default = "digest_interval", deserialize_with = "quorate_machine::settings::duration")]
     digest_interval: Duration,
     #[serde(default = "payload_bytes_max")]
     payload_bytes_max: usize,
