@@ -7,11 +7,11 @@ use crate::{QuorumError, Voters};
 
 /// The encoded form of [`Voters`]: two lists of ids. Decoding checks them like any other lists.
 #[derive(Serialize, Deserialize)]
-#[serde(rename = "Voters")]
+#[serde(rename = "Voters", deny_unknown_fields)]
 pub(crate) struct Encoded {
-    incoming: Vec<NodeId>,
+    pub(crate) incoming: Vec<NodeId>,
     #[serde(default)]
-    outgoing: Vec<NodeId>,
+    pub(crate) outgoing: Vec<NodeId>,
 }
 
 impl From<Voters> for Encoded {

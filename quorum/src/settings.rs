@@ -2,8 +2,10 @@
 
 use serde::{Deserialize, Deserializer};
 
+pub use crate::voter_list::voters;
+
 /// Implements `Deserialize` for the `Config` in scope, given its fields after `id` and `voters` in their
-/// order. Missing ones get the values of `Config::new`.
+/// order, each with the type that reads it. Missing ones get the values of `Config::new`.
 #[doc(hidden)]
 #[macro_export]
 macro_rules! deserialize_with_defaults {
@@ -11,9 +13,10 @@ macro_rules! deserialize_with_defaults {
         impl<'de> serde::Deserialize<'de> for Config {
             fn deserialize<D: serde::Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
                 #[derive(serde::Deserialize)]
-                #[serde(rename = "Config", deny_unknown_fields)]
+                #[serde(rename = "Config", deny_unknown_fields, expecting = "a table of settings")]
                 struct Given {
                     id: NodeId,
+                    #[serde(deserialize_with = "quorate_quorum::settings::voters")]
                     voters: Voters,
                     $(
                         #[serde(default, deserialize_with = "quorate_quorum::settings::present")]
@@ -25,7 +28,7 @@ macro_rules! deserialize_with_defaults {
                 Ok(Self {
                     id: default.id,
                     voters: default.voters,
-                    $($field: given.$field.unwrap_or(default.$field),)*
+                    $($field: given.$field.map_or(default.$field, Into::into),)*
                 })
             }
         }

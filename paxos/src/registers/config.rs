@@ -6,7 +6,8 @@ use thiserror::Error;
 
 /// The settings of one node. Sizes are in bytes; the defaults suit a local network.
 ///
-/// With the feature `serde`, only `id` and `voters` are required, and unknown fields are an error.
+/// With the feature `serde`, you can read them from a [file](quorate_machine::driving#configuration-files), in
+/// which only `id` and `voters` are required.
 #[derive(Clone, Debug, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize))]
 pub struct Config {
@@ -46,9 +47,9 @@ pub struct Config {
 
 #[cfg(feature = "serde")]
 quorate_quorum::deserialize_with_defaults! {
-    resend_after: Duration,
-    backoff: Duration,
-    outcome_timeout: Duration,
+    resend_after: quorate_machine::settings::FileDuration,
+    backoff: quorate_machine::settings::FileDuration,
+    outcome_timeout: quorate_machine::settings::FileDuration,
     key_bytes_max: usize,
     value_bytes_max: usize,
     registers_max: usize,
