@@ -1,10 +1,10 @@
 //! The serialized form of the settings: one flat table, in which only the id and the address are required.
 
-use core::time::Duration;
+mod address;
 
 use bytes::Bytes;
-use quorate_machine::NodeId;
-use serde::{Deserialize, Serialize, Serializer};
+use quorate_machine::{NodeId, settings::FileDuration};
+use serde::{Deserialize, Serialize};
 
 use crate::{builder::Builder, config::Config};
 
@@ -12,15 +12,16 @@ use crate::{builder::Builder, config::Config};
 macro_rules! config_file {
     ($name:ident { $($more:ident: $more_type:ty,)* }) => {
         config_file!($name { $($more: $more_type,)* }
-            probe_every: Duration, probe_timeout: Duration, gossip_every: Duration, heal_every: Duration,
-            forget_after: Duration, message_bytes_max: usize, members_max: usize, state_bytes_max: usize);
+            probe_every: FileDuration, probe_timeout: FileDuration, gossip_every: FileDuration,
+            heal_every: FileDuration, forget_after: FileDuration,
+            message_bytes_max: usize, members_max: usize, state_bytes_max: usize);
     };
     ($name:ident { $($more:ident: $more_type:ty,)* } $($field:ident: $type:ty),+) => {
         #[derive(Serialize, Deserialize)]
         #[serde(deny_unknown_fields, expecting = "a table of gossip settings")]
         pub(crate) struct $name {
             id: NodeId,
-            #[serde(serialize_with = "text_if_possible")]
+            #[serde(with = "address")]
             address: Bytes,
             $($field: Option<$type>,)+
             $($more: Option<$more_type>,)*
@@ -28,13 +29,13 @@ macro_rules! config_file {
 
         impl $name {
             fn override_fields(&self, config: &mut Config) {
-                $(config.$field = self.$field.unwrap_or(config.$field);)+
+                $(config.$field = self.$field.map_or(config.$field, Into::into);)+
             }
         }
 
         impl From<Config> for $name {
             fn from(Config { id, address, $($field),+ }: Config) -> Self {
-                Self { id, address, $($field: Some($field),)+ $($more: None,)* }
+                Self { id, address, $($field: Some($field.into()),)+ $($more: None,)* }
             }
         }
     };
@@ -46,7 +47,7 @@ config_file!(BuilderFile {
     fanout: usize,
     indirect_probes: usize,
     suspicion_multiplier: u32,
-    tombstone_ttl: Duration,
+    tombstone_ttl: FileDuration,
 });
 
 /// The source of defaults for missing fields.
@@ -76,7 +77,7 @@ impl From<BuilderFile> for Builder {
         tuning.fanout = file.fanout.unwrap_or(tuning.fanout);
         tuning.indirect_probes = file.indirect_probes.unwrap_or(tuning.indirect_probes);
         tuning.suspicion_multiplier = file.suspicion_multiplier.unwrap_or(tuning.suspicion_multiplier);
-        tuning.tombstone_ttl = file.tombstone_ttl;
+        tuning.tombstone_ttl = file.tombstone_ttl.map(Into::into);
         Self { config, tuning }
     }
 }
@@ -87,16 +88,8 @@ impl From<Builder> for BuilderFile {
             fanout: Some(tuning.fanout),
             indirect_probes: Some(tuning.indirect_probes),
             suspicion_multiplier: Some(tuning.suspicion_multiplier),
-            tombstone_ttl: tuning.tombstone_ttl,
+            tombstone_ttl: tuning.tombstone_ttl.map(FileDuration),
             ..config.into()
         }
-    }
-}
-
-/// `Bytes` can be read from text, but would be written as a list of numbers.
-fn text_if_possible<S: Serializer>(address: &Bytes, serializer: S) -> Result<S::Ok, S::Error> {
-    match core::str::from_utf8(address) {
-        Ok(text) if serializer.is_human_readable() => serializer.serialize_str(text),
-        _ => address.serialize(serializer),
     }
 }
