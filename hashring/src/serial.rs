@@ -5,6 +5,10 @@
 
 mod anchor;
 mod config;
+#[cfg(feature = "compat")]
+mod dialect;
+#[expect(unreachable_pub, reason = "the same file is a public module of `quorate-machine`")]
+mod duration;
 mod hashing;
 mod maglev;
 mod nodes;
@@ -13,7 +17,9 @@ mod plans;
 mod ranges;
 mod ring;
 mod slots;
+mod variant;
 mod version;
 mod wide;
 
+pub(crate) use duration::duration;
 pub(crate) use version::{Version, Versioned};

@@ -6,6 +6,8 @@ use core::time::Duration;
 ///
 /// The caller defines the cost of a request, so the unit may be requests, bytes or microseconds of CPU time.
 /// The defaults count requests.
+///
+/// With the feature `serde`, a configuration file may give a duration as text, such as `"500ms"` or `"5m"`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[cfg_attr(
     feature = "serde",
@@ -19,11 +21,14 @@ pub struct LoadLimits {
     /// `split_rate`, so that ranges do not flap between splitting and merging.
     pub merge_rate: u64,
     /// The window over which a rate is measured. Default: 1 second.
+    #[cfg_attr(feature = "serde", serde(deserialize_with = "crate::serial::duration"))]
     pub window: Duration,
     /// How long the rate must stay high before a split. Keys are sampled during this time. Default: 10
     /// seconds, as in CockroachDB and TiKV.
+    #[cfg_attr(feature = "serde", serde(deserialize_with = "crate::serial::duration"))]
     pub sustained: Duration,
     /// How long the rate must stay low before a merge. Default: 5 minutes.
+    #[cfg_attr(feature = "serde", serde(deserialize_with = "crate::serial::duration"))]
     pub calm: Duration,
     /// The number of candidate keys for a split, 1 to [`LoadLimits::SAMPLES_MAX`]. Each request to a hot
     /// range takes as many comparisons. Default: 20.

@@ -23,12 +23,15 @@ impl Serialize for Hashing {
     }
 }
 
+/// From an `id` such as `"sip13/1"`, and a list of numbers as the `key` if the function has a key or a seed.
+/// Rejects unknown fields.
 impl<'de> Deserialize<'de> for Hashing {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         #[derive(Deserialize)]
-        #[serde(rename = "Hashing")]
+        #[serde(rename = "Hashing", deny_unknown_fields, expecting = "a table with an `id` and a `key`")]
         struct Parts {
             id: String,
+            #[serde(default)]
             key: Vec<u64>,
         }
 

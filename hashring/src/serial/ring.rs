@@ -4,7 +4,7 @@ use alloc::vec::Vec;
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error};
 
-use super::{Version, Versioned};
+use super::{Version, Versioned, variant::OrMap};
 use crate::{
     hash::Hashing,
     nodes::{NodeIx, Nodes},
@@ -21,10 +21,15 @@ impl Versioned for Ring {
 struct Parts<N, G> {
     version: Version<Ring>,
     hashing: Hashing,
+    #[serde(deserialize_with = "points")]
     tokens: Points,
     nodes: N,
     /// Ordered by index.
     given: G,
+}
+
+fn points<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Points, D::Error> {
+    Points::deserialize(OrMap(deserializer))
 }
 
 impl Serialize for Ring {
