@@ -4,14 +4,14 @@
 use core::time::Duration;
 
 use quorate_phi_detector::{
-    Detector, NodeId, Threshold, Time,
+    Detector, Lab, NodeId, Threshold, Time,
     calibration::Calibration,
     memory::{Beyond, Decay, Window},
     model::{
         AnyModel, Chen, Exponential, Normal, Tail, Timeout,
         compatible::{Akka, Cassandra, Chitchat},
     },
-    monitor::{Config, Monitor},
+    monitor::{Command, Config, Duty, Event, Monitor},
     trace::{Spread, Trace, TraceConfig},
 };
 use quorate_sim::harness::formats::through_both;
@@ -66,6 +66,7 @@ fn missing_fields_get_their_defaults() {
 
     let listener = Config { beat: None, ..defaults };
     assert_eq!([read("beat", json!("off")), read("beat", Value::Null)], [listener.clone(), listener.clone()]);
+    assert_eq!(read("beat", json!(false)), listener);
     assert_eq!(to_value(listener).unwrap()["beat"], "off");
 
     assert_eq!(from_value(json!({"threshold": 12})).ok(), Some(Akka { threshold: 12.0, ..Akka::default() }));
@@ -81,6 +82,61 @@ fn missing_fields_get_their_defaults() {
     );
 }
 
+fn without_beat(model: impl Into<AnyModel>, levels: &[f64]) -> Config<AnyModel> {
+    from_value(json!({"id": 1, "model": model.into(), "levels": levels})).unwrap()
+}
+
+fn suspicions(lab: &mut Lab<Monitor<AnyModel>>, seconds: u64) -> usize {
+    lab.run(Duration::from_secs(seconds));
+    lab.take_events().iter().filter(|(_, event)| matches!(event, Event::Reached { .. })).count()
+}
+
+#[test]
+fn the_default_beat_fits_the_model() {
+    let ms = Duration::from_millis;
+    let timeout = |timeout| without_beat(Timeout::new(ms(timeout)).unwrap(), &[1.0]);
+    let normal = |interval| without_beat(Normal::for_interval(ms(interval)).unwrap(), &[8.0]);
+    let chen = |interval| without_beat(Chen::new(100, ms(interval), ms(500)).unwrap(), &[1.0]);
+    let cases = [
+        (timeout(3_000), 1_000),
+        (normal(500), 1_000),
+        (normal(2_000), 1_000),
+        (chen(1_000), 1_000),
+        (timeout(600), 200),
+        (normal(100), 100),
+        (chen(900), 900),
+        (chen(2_000), 2_000),
+    ];
+
+    for (config, beat) in cases {
+        assert_eq!((config.beat, config.stall), (Some(ms(beat)), Some(ms(1_000))), "{config:?}");
+
+        let mut lab = Lab::new();
+        for (id, peer) in [(NodeId(1), NodeId(2)), (NodeId(2), NodeId(1))] {
+            lab.start(id, Config { id, ..config.clone() }).unwrap();
+            lab.submit(id, Command::Watch { peer, duty: Duty::Both });
+        }
+        assert_eq!(suspicions(&mut lab, 120), 0, "{config:?}");
+
+        lab.crash(NodeId(2));
+        assert_eq!(suspicions(&mut lab, 15), 1, "{config:?}");
+    }
+}
+
+#[test]
+fn a_level_that_healthy_peers_always_reach_does_not_decide_the_beat() {
+    let interval = Duration::from_millis(100);
+    let model = Normal::new(Window::new(100, 5 * interval).unwrap(), interval, interval).unwrap();
+    assert_eq!(without_beat(model, &[0.1, 8.0]).beat, Some(interval));
+    assert_eq!(without_beat(model, &[0.1]).beat, Some(Duration::from_secs(1)));
+}
+
+#[test]
+fn a_given_beat_is_kept_even_if_it_does_not_fit() {
+    let config: Config<AnyModel> = from_value(monitor("beat", json!("5s"))).unwrap();
+    assert_eq!(config.beat, Some(Duration::from_secs(5)));
+}
+
 #[test]
 fn invalid_settings_are_rejected() {
     rejects::<Threshold>(json!(0), "a threshold must be from");
@@ -94,6 +150,8 @@ fn invalid_settings_are_rejected() {
         "a timeout must be above zero",
     );
     rejects::<Config<AnyModel>>(monitor("beat", json!("on")), "expected \"off\"");
+    rejects::<Config<AnyModel>>(monitor("beat", json!(true)), "expected \"off\"");
+    rejects::<Config<AnyModel>>(monitor("beat", json!({"secs": 1, "nano": 0})), "unknown field `nano`");
     rejects::<Config<AnyModel>>(monitor("beats", secs(1)), "unknown field `beats`");
 }
 

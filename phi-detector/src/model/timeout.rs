@@ -6,7 +6,7 @@ use crate::{
     Threshold,
     grain::{coarse, least},
     memory::Window,
-    model::{Learned, Model, Sample},
+    model::{Learned, Model, Sample, Sealed},
     nanos::{nanos, to_float},
 };
 
@@ -73,6 +73,10 @@ impl Model for Timeout {
     /// Returns the timeout, since nothing else is known.
     fn expected(&self, (): &()) -> f64 {
         self.timeout
+    }
+
+    fn is_fixed_timeout(&self, _: Sealed) -> bool {
+        true
     }
 }
 

@@ -2,6 +2,7 @@
 
 use core::time::Duration;
 
+use quorate_machine::settings::duration;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error as _};
 
 use crate::model::compatible::{Akka, Cassandra, Chitchat};
@@ -11,8 +12,11 @@ use crate::model::compatible::{Akka, Cassandra, Chitchat};
 struct AkkaFields {
     threshold: f64,
     max_sample_size: u16,
+    #[serde(deserialize_with = "duration")]
     min_std_deviation: Duration,
+    #[serde(deserialize_with = "duration")]
     acceptable_heartbeat_pause: Duration,
+    #[serde(deserialize_with = "duration")]
     first_heartbeat_estimate: Duration,
 }
 
@@ -21,7 +25,9 @@ struct AkkaFields {
 struct CassandraFields {
     phi_convict_threshold: f64,
     sample_size: u16,
+    #[serde(deserialize_with = "duration")]
     initial_value: Duration,
+    #[serde(deserialize_with = "duration")]
     max_interval: Duration,
 }
 
@@ -30,7 +36,9 @@ struct CassandraFields {
 struct ChitchatFields {
     phi_threshold: f64,
     sampling_window_size: u16,
+    #[serde(deserialize_with = "duration")]
     max_interval: Duration,
+    #[serde(deserialize_with = "duration")]
     initial_interval: Duration,
     prior_weight: u16,
 }

@@ -4,6 +4,7 @@
 use alloc::boxed::Box;
 use core::{error::Error, time::Duration};
 
+use quorate_machine::settings::{FileDuration, duration};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error as _};
 
 use crate::{
@@ -40,7 +41,7 @@ through! {
     Threshold as f64: "From a number: φ.";
     Window as WindowForm: "From the fields `samples`, `longest`, and optionally `beyond`.";
     Decay as DecayForm: "From the fields `samples` and `longest`.";
-    Timeout as Duration: "From a duration.";
+    Timeout as FileDuration: "From a duration.";
     Normal<H> as NormalForm: "From the fields `memory`, `deviation_min`, `first`, and optionally `pause`.";
     Exponential<H> as ExponentialForm: "From the fields `memory`, `first`, and optionally `weight`.";
     Tail as TailForm: "From the fields `window`, `deviation_min` and `first`.";
@@ -61,6 +62,7 @@ impl Form<Threshold> for f64 {
 #[serde(rename = "Window", deny_unknown_fields)]
 struct WindowForm {
     samples: u16,
+    #[serde(deserialize_with = "duration")]
     longest: Duration,
     #[serde(default)]
     beyond: Beyond,
@@ -80,6 +82,7 @@ impl Form<Window> for WindowForm {
 #[serde(rename = "Decay", deny_unknown_fields)]
 struct DecayForm {
     samples: u16,
+    #[serde(deserialize_with = "duration")]
     longest: Duration,
 }
 
@@ -93,13 +96,13 @@ impl Form<Decay> for DecayForm {
     }
 }
 
-impl Form<Timeout> for Duration {
+impl Form<Timeout> for FileDuration {
     fn of(model: &Timeout) -> Self {
-        to_duration(model.timeout)
+        Self(to_duration(model.timeout))
     }
 
     fn build(self) -> Result<Timeout, Box<dyn Error>> {
-        Ok(Timeout::new(self)?)
+        Ok(Timeout::new(self.0)?)
     }
 }
 
@@ -107,9 +110,11 @@ impl Form<Timeout> for Duration {
 #[serde(rename = "Normal", deny_unknown_fields)]
 struct NormalForm<H> {
     memory: H,
+    #[serde(deserialize_with = "duration")]
     deviation_min: Duration,
+    #[serde(deserialize_with = "duration")]
     first: Duration,
-    #[serde(default)]
+    #[serde(default, deserialize_with = "duration")]
     pause: Duration,
 }
 
@@ -137,6 +142,7 @@ const fn first([shorter, longer]: [u64; 2]) -> Duration {
 #[serde(rename = "Exponential", deny_unknown_fields)]
 struct ExponentialForm<H> {
     memory: H,
+    #[serde(deserialize_with = "duration")]
     first: Duration,
     #[serde(default)]
     weight: u16,
@@ -160,7 +166,9 @@ impl<H: Memory> Form<Exponential<H>> for ExponentialForm<H> {
 #[serde(rename = "Tail", deny_unknown_fields)]
 struct TailForm {
     window: Window,
+    #[serde(deserialize_with = "duration")]
     deviation_min: Duration,
+    #[serde(deserialize_with = "duration")]
     first: Duration,
 }
 
@@ -182,9 +190,11 @@ impl Form<Tail> for TailForm {
 #[serde(rename = "Chen", deny_unknown_fields)]
 struct ChenForm {
     samples: u16,
+    #[serde(deserialize_with = "duration")]
     interval: Duration,
+    #[serde(deserialize_with = "duration")]
     margin: Duration,
-    shift: Option<Duration>,
+    shift: Option<FileDuration>,
     #[serde(default)]
     two_windows: bool,
     #[serde(default)]
@@ -197,7 +207,7 @@ impl Form<Chen> for ChenForm {
             samples: model.errors + 1,
             interval: model.interval(),
             margin: model.margin(),
-            shift: Some(Duration::from_nanos(model.shift)),
+            shift: Some(FileDuration(Duration::from_nanos(model.shift))),
             two_windows: model.two_windows,
             unnumbered: !model.numbered,
         }
@@ -205,7 +215,7 @@ impl Form<Chen> for ChenForm {
 
     fn build(self) -> Result<Chen, Box<dyn Error>> {
         let mut model = Chen::new(self.samples, self.interval, self.margin)?;
-        if let Some(shift) = self.shift {
+        if let Some(FileDuration(shift)) = self.shift {
             model = model.with_shift(shift)?;
         }
         if self.two_windows {

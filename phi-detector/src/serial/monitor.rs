@@ -6,19 +6,39 @@ use core::time::Duration;
 use quorate_machine::NodeId;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error as _};
 
+use super::{default_beat, or_off};
 use crate::{Model, Threshold, monitor::Config};
 
-#[derive(Serialize, Deserialize)]
-#[serde(remote = "Config", rename = "Config", deny_unknown_fields)]
+/// The fields for writing.
+#[derive(Serialize)]
+#[serde(remote = "Config", rename = "Config")]
 struct Fields<M> {
     id: NodeId,
     model: M,
     levels: Vec<Threshold>,
-    #[serde(default = "beat", serialize_with = "write_or_off", deserialize_with = "read_or_off")]
+    #[serde(with = "or_off")]
     beat: Option<Duration>,
+    batch: usize,
+    #[serde(with = "or_off")]
+    stall: Option<Duration>,
+    unlearned: Option<u8>,
+    peers_max: usize,
+    peers_reserved: usize,
+    fires_max: usize,
+}
+
+/// The same fields in the same order, for reading.
+#[derive(Deserialize)]
+#[serde(rename = "Config", deny_unknown_fields, expecting = "a table of settings")]
+struct Given<M> {
+    id: NodeId,
+    model: M,
+    levels: Vec<Threshold>,
+    #[serde(default)]
+    beat: Beat,
     #[serde(default = "batch")]
     batch: usize,
-    #[serde(default = "stall", serialize_with = "write_or_off", deserialize_with = "read_or_off")]
+    #[serde(default = "stall", with = "or_off")]
     stall: Option<Duration>,
     #[serde(default = "unlearned")]
     unlearned: Option<u8>,
@@ -28,6 +48,20 @@ struct Fields<M> {
     peers_reserved: usize,
     #[serde(default = "fires_max")]
     fires_max: usize,
+}
+
+/// The default of `beat` depends on other fields, so it is chosen after all of them have been read.
+#[derive(Default)]
+enum Beat {
+    #[default]
+    Missing,
+    Given(Option<Duration>),
+}
+
+impl<'de> Deserialize<'de> for Beat {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        or_off::deserialize(deserializer).map(Self::Given)
+    }
 }
 
 macro_rules! defaults {
@@ -48,46 +82,31 @@ impl<M: Serialize> Serialize for Config<M> {
 }
 
 /// Only `id`, `model` and `levels` are required. Rejects unknown fields and invalid settings. In
-/// human-readable formats, a `beat` or `stall` of `None` is `"off"`.
+/// human-readable formats, a `beat` or `stall` of `None` is `"off"`. The default of `beat`
+/// [depends on the model](crate::guide#read-settings-from-a-configuration-file).
 impl<'de, M: Model + Deserialize<'de>> Deserialize<'de> for Config<M> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let config = Fields::deserialize(deserializer)?;
+        let given = Given::deserialize(deserializer)?;
+        let mut config = Self {
+            id: given.id,
+            model: given.model,
+            levels: given.levels,
+            beat: match given.beat {
+                Beat::Missing => beat(),
+                Beat::Given(beat) => beat,
+            },
+            batch: given.batch,
+            stall: given.stall,
+            unlearned: given.unlearned,
+            peers_max: given.peers_max,
+            peers_reserved: given.peers_reserved,
+            fires_max: given.fires_max,
+        };
         config.check().map_err(D::Error::custom)?;
+
+        if let (Beat::Missing, Some(usual)) = (given.beat, config.beat) {
+            config.beat = Some(default_beat::fitting(usual, &config.model, &config.levels));
+        }
         Ok(config)
     }
-}
-
-/// TOML has no null and would omit a `None`, which would then be read as the default duration.
-#[expect(clippy::ref_option, reason = "serde passes a reference to the field")]
-fn write_or_off<S: Serializer>(duration: &Option<Duration>, serializer: S) -> Result<S::Ok, S::Error> {
-    if !serializer.is_human_readable() {
-        return duration.serialize(serializer);
-    }
-    match duration {
-        Some(duration) => duration.serialize(serializer),
-        None => serializer.serialize_str("off"),
-    }
-}
-
-fn read_or_off<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Duration>, D::Error> {
-    #[derive(Deserialize)]
-    #[serde(untagged, expecting = "expected \"off\", or a duration with `secs` and `nanos`")]
-    enum Setting {
-        On(Option<Duration>),
-        Off(Off),
-    }
-
-    #[derive(Deserialize)]
-    #[serde(rename_all = "lowercase")]
-    enum Off {
-        Off,
-    }
-
-    if !deserializer.is_human_readable() {
-        return Option::deserialize(deserializer);
-    }
-    Ok(match Setting::deserialize(deserializer)? {
-        Setting::On(duration) => duration,
-        Setting::Off(Off::Off) => None,
-    })
 }
