@@ -1,7 +1,8 @@
 //! Opens data that released versions wrote (README.md describes how). It also has the other tests that need
-//! all crates: released programs, standard traits and extreme settings.
+//! all crates: released programs, standard traits, configuration files and extreme settings.
 #![allow(clippy::panic, clippy::unwrap_used, reason = "a test fails by panicking")]
 
+mod config_files;
 mod conventions;
 mod counter;
 mod extreme_settings;

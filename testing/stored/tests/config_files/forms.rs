@@ -1,0 +1,136 @@
+//! The forms of single values, and their errors.
+
+use std::{collections::BTreeMap, time::Duration};
+
+use quorate_hashring::{Hashing, LoadFactor, MaglevSize, Ring, RingDialect, Weight};
+use quorate_machine::{Chance, NodeId};
+use quorate_phi_detector::model::{AnyModel, Timeout};
+use quorate_quorum::Voters;
+use quorate_raft::Config;
+use serde::Deserialize;
+use serde_json::{Value, json};
+
+use super::loaders::{LOADERS, Loader};
+
+fn read_duration(loader: Loader, duration: &Value) -> Result<Duration, String> {
+    let config: Config = loader.load(&json!({ "id": 1, "voters": [1], "heartbeat": duration }))?;
+    Ok(config.heartbeat)
+}
+
+fn read_voters(loader: Loader, voters: &Value) -> Result<Voters, String> {
+    let config: Config = loader.load(&json!({ "id": 1, "voters": voters }))?;
+    Ok(config.voters)
+}
+
+#[test]
+fn a_duration_is_read_exactly() {
+    let cases = [
+        (json!("7ns"), Duration::from_nanos(7)),
+        (json!("7us"), Duration::from_micros(7)),
+        (json!("500ms"), Duration::from_millis(500)),
+        (json!("1.05s"), Duration::from_millis(1_050)),
+        (json!("1 s"), Duration::from_secs(1)),
+        (json!("2m"), Duration::from_secs(120)),
+        (json!("2min"), Duration::from_secs(120)),
+        (json!("0.25h"), Duration::from_secs(900)),
+        (json!("2d"), Duration::from_secs(172_800)),
+        (json!("18446744073709551615.999999999s"), Duration::MAX),
+        (json!([1, 2]), Duration::new(1, 2)),
+    ];
+    for loader in LOADERS {
+        for (value, duration) in &cases {
+            assert_eq!(read_duration(loader, value), Ok(*duration), "{loader:?}: {value}");
+        }
+    }
+}
+
+#[test]
+fn the_error_of_a_duration_shows_the_form() {
+    let malformed = ["", "s", "500", "-1s", "+1s", "1.+5s", "1.s", "1,5s", "1e3s", "1M", "1m30s"];
+    let out_of_range = ["0.5ns", "18446744073709551616s", "99999999999999999999999999999999999d"];
+    let texts = malformed.into_iter().chain(out_of_range).map(Value::from);
+
+    for value in texts.chain([json!(500), json!(0.5)]) {
+        for loader in LOADERS {
+            let error = read_duration(loader, &value).unwrap_err();
+            assert!(error.contains(r#"such as "500ms""#), "{loader:?}: {value}: {error}");
+        }
+    }
+}
+
+#[test]
+fn voters_are_a_list_of_ids_or_of_both_sides() {
+    let ids = [1, 2, 3].map(NodeId);
+    let majority = Voters::majority(ids).unwrap();
+    let joint = Voters::joint([NodeId(4)], ids).unwrap();
+
+    for loader in LOADERS {
+        for voters in [json!([3, 1, 2]), json!([[1, 2, 3]]), json!([[1, 2, 3], []])] {
+            assert_eq!(read_voters(loader, &voters).as_ref(), Ok(&majority), "{loader:?}: {voters}");
+        }
+        assert_eq!(read_voters(loader, &json!([[1, 2, 3], [4]])).as_ref(), Ok(&joint), "{loader:?}");
+
+        for voters in [json!([]), json!([1, 1]), json!([-1]), json!([1, [2]]), json!([[1], [2], [3]])] {
+            assert!(read_voters(loader, &voters).is_err(), "{loader:?}: {voters}");
+        }
+    }
+    assert_eq!(Loader::Toml.load(&json!([1, 2, 3])), Ok(majority));
+}
+
+#[test]
+fn yaml_may_have_tags() {
+    let file = "{ id: 1, voters: !Voters { incoming: [1] }, heartbeat: !Duration { secs: 2, nanos: 0 } }";
+    assert_eq!(yaml_serde::from_str::<Config>(file).unwrap().heartbeat, Duration::from_secs(2));
+
+    let timeout = Timeout::new(Duration::from_secs(3)).unwrap();
+    assert_eq!(yaml_serde::from_str::<AnyModel>("!timeout 3s").unwrap(), timeout.into());
+}
+
+#[test]
+fn flattened_values_leave_the_other_fields_alone() {
+    #[derive(Deserialize)]
+    struct Settings {
+        #[serde(flatten)]
+        _voters: Voters,
+        #[serde(flatten)]
+        _model: AnyModel,
+        #[serde(flatten)]
+        _hashing: Hashing,
+        #[serde(flatten)]
+        rest: BTreeMap<String, String>,
+    }
+
+    let file = json!({ "host": "a", "incoming": [1], "timeout": "3s", "id": "redis-slot/1" });
+    for loader in [Loader::Json, Loader::Toml, Loader::Yaml] {
+        let settings: Settings = loader.load(&file).unwrap();
+        assert_eq!(settings.rest.keys().collect::<Vec<_>>(), ["host"], "{loader:?}");
+    }
+}
+
+#[test]
+fn a_variant_has_its_own_data_and_no_other() {
+    for loader in LOADERS {
+        assert!(loader.load::<AnyModel>(&json!("timeout")).is_err(), "{loader:?}");
+        assert!(loader.load::<AnyModel>(&json!({})).is_err(), "{loader:?}");
+        assert!(loader.load::<RingDialect>(&json!({ "twemproxy": { "copies": 3 } })).is_err(), "{loader:?}");
+    }
+    assert_eq!(Loader::Environment.load(&json!({ "twemproxy": {} })), Ok(RingDialect::Twemproxy));
+}
+
+#[test]
+fn a_ring_is_read_from_yaml_without_tags() {
+    let ring = Ring::like(RingDialect::Envoy { size_min: 9 });
+    assert_eq!(Loader::Yaml.load(&json!(ring)), Ok(ring));
+}
+
+#[test]
+fn a_value_obeys_the_limits_of_its_constructor() {
+    for loader in LOADERS {
+        assert_eq!(loader.load(&json!(1_000_001)), Ok(Chance::ALWAYS));
+        assert!(loader.load::<Weight>(&json!(0)).is_err());
+        assert!(loader.load::<LoadFactor>(&json!(99)).is_err());
+        assert!(loader.load::<MaglevSize>(&json!(250)).is_err());
+        assert!(loader.load::<Timeout>(&json!("2d")).is_err());
+        assert!(loader.load::<Hashing>(&json!({ "id": "sip13/1" })).is_err(), "a secret key has no default");
+    }
+}
