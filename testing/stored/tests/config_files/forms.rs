@@ -114,7 +114,7 @@ fn a_variant_has_its_own_data_and_no_other() {
         assert!(loader.load::<AnyModel>(&json!({})).is_err(), "{loader:?}");
         assert!(loader.load::<RingDialect>(&json!({ "twemproxy": { "copies": 3 } })).is_err(), "{loader:?}");
     }
-    assert_eq!(Loader::Environment.load(&json!({ "twemproxy": {} })), Ok(RingDialect::Twemproxy));
+    assert_eq!(Loader::Figment.load(&json!({ "twemproxy": {} })), Ok(RingDialect::Twemproxy));
 }
 
 #[test]

@@ -10,10 +10,13 @@ pub(super) enum Loader {
     Toml,
     Yaml,
     /// Layered configuration, with all numbers as text, as environment variables have them.
-    Environment,
+    Figment,
+    /// The same with the `config` crate.
+    Config,
 }
 
-pub(super) const LOADERS: [Loader; 4] = [Loader::Json, Loader::Toml, Loader::Yaml, Loader::Environment];
+pub(super) const LOADERS: [Loader; 5] =
+    [Loader::Json, Loader::Toml, Loader::Yaml, Loader::Figment, Loader::Config];
 
 #[derive(Deserialize)]
 struct Nested<T> {
@@ -43,9 +46,14 @@ impl Loader {
                 let text = yaml_serde::to_string(&file).unwrap();
                 yaml_serde::from_str(&text).map_err(|error| error.to_string())?
             }
-            Self::Environment => {
+            Self::Figment => {
                 let layers = Figment::from(Serialized::defaults(numbers_as_text(&file)));
                 layers.extract_lossy().map_err(|error| error.to_string())?
+            }
+            Self::Config => {
+                let part: config::Value = serde_json::from_value(numbers_as_text(value)).unwrap();
+                let layers = config::Config::builder().set_override("part", part).unwrap().build().unwrap();
+                layers.try_deserialize().map_err(|error| error.to_string())?
             }
         };
         Ok(nested.part)
