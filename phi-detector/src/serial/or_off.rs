@@ -1,9 +1,9 @@
 //! An optional duration. Human-readable formats have `"off"` for `None`: TOML has no null and would omit the
 //! field, which would then get its default.
 
-use core::{fmt, time::Duration};
+use core::{any::type_name, fmt, time::Duration};
 
-use quorate_machine::settings::DurationVisitor;
+use quorate_machine::settings::{DurationVisitor, FileDuration};
 use serde::{
     Deserialize, Deserializer, Serialize, Serializer,
     de::{Error, MapAccess, SeqAccess, Unexpected, Visitor},
@@ -26,11 +26,38 @@ pub(super) fn serialize<S: Serializer>(
 }
 
 pub(super) fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Duration>, D::Error> {
-    if deserializer.is_human_readable() {
-        deserializer.deserialize_any(OrOffVisitor)
-    } else {
-        Option::deserialize(deserializer)
+    if !deserializer.is_human_readable() {
+        return Option::deserialize(deserializer);
     }
+    if type_name::<D::Error>().starts_with("ron::") {
+        return from_ron(deserializer);
+    }
+    deserializer.deserialize_any(OrOffVisitor)
+}
+
+/// RON passes every bare word to a visitor as `()`, so `auto` would mean off. It keeps the word only if serde
+/// buffers the value for an untagged enum.
+fn from_ron<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Duration>, D::Error> {
+    #[derive(Deserialize)]
+    #[serde(untagged, expecting = r#"expected "off", or a duration such as "500ms""#)]
+    enum Buffered {
+        Plain(Option<FileDuration>),
+        Named(Option<Named>),
+    }
+
+    #[derive(Deserialize)]
+    enum Named {
+        #[serde(rename = "off")]
+        Off,
+        /// RON may write the name of a struct before its fields.
+        Duration(Duration),
+    }
+
+    Ok(match Buffered::deserialize(deserializer)? {
+        Buffered::Plain(duration) => duration.map(Duration::from),
+        Buffered::Named(Some(Named::Duration(duration))) => Some(duration),
+        Buffered::Named(Some(Named::Off) | None) => None,
+    })
 }
 
 /// An untagged enum would buffer the value. That would hide its errors, and keep the format from converting the
