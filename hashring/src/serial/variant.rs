@@ -75,8 +75,11 @@ impl<'de, V: Visitor<'de>> Visitor<'de> for VariantVisitor<V> {
         self.0.expecting(f)
     }
 
+    /// Version 0.14 of the `config` crate would ignore the case if it were asked for an enum. All our names are
+    /// in lowercase.
     fn visit_str<E: Error>(self, name: &str) -> Result<V::Value, E> {
-        self.0.visit_enum(StrDeserializer::new(name))
+        let name = name.to_ascii_lowercase();
+        self.0.visit_enum(StrDeserializer::new(&name))
     }
 
     fn visit_enum<A: EnumAccess<'de>>(self, tagged: A) -> Result<V::Value, A::Error> {

@@ -141,6 +141,14 @@ fn a_variant_has_its_own_data_and_no_other() {
     assert_eq!(Loader::Figment.load(&json!({ "twemproxy": {} })), Ok(RingDialect::Twemproxy));
 }
 
+/// Version 0.14 of the `config` crate ignores the case of a variant's name when it is asked for an enum.
+#[test]
+fn layered_configuration_may_have_capitals_in_a_name() {
+    for loader in [Loader::Figment, Loader::Config] {
+        assert_eq!(loader.load(&json!("Twemproxy")), Ok(RingDialect::Twemproxy), "{loader:?}");
+    }
+}
+
 #[test]
 fn a_ring_is_read_from_yaml_without_tags() {
     let ring = Ring::like(RingDialect::Envoy { size_min: 9 });
