@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use quorate_machine::{Durable, Machine, Outbox, Time};
 use quorate_paxos::{
+    Voters,
     log::{
         Body, Command, Config, ConfigError, Entry, Epoch, Event, Image, Index, Log, LogId, Message, Payload,
         Record, RecordError, RecoverError, Snapshot, Vote,
@@ -180,6 +181,110 @@ pub fn a_compacted_log_without_a_snapshot_records_its_initial_voters() {
 
         lab.adjust(id(1), |config| config.voters = voters(&[1]));
         assert_eq!(*lab.log(id(1)).voters(), voters(&[1, 2, 3]), "with a base of {ballot:?}");
+    }
+}
+
+/// What the releases wrote in postcard, as node 1 of three, after a start from [`imported`] and a promise to node 2.
+const RELEASED: [(&str, &str); 4] = [
+    ("0.1.11 records", "0001 050000000003010203000000000001 010802"),
+    ("0.1.11 checkpoint", "0001 010802 050000000003010203000007090500 020601070900046b65707400 0300070906"),
+    ("0.1.12 records", "0001 050709050003010203000007090501 010802"),
+    ("0.1.12 checkpoint", "0001 010802 050709050003010203000007090500 020601070900046b65707400 0300070906"),
+];
+
+/// A compacted log without a snapshot, whose entries node 9 has written.
+fn imported() -> Image {
+    let ballot = Ballot { round: 7, node: id(9) };
+    let entries = [Entry { ballot, payload: Payload::Data("kept".into()) }].into();
+    let vote = Vote { epoch: Index::ZERO, ballot };
+    Image { promised: ballot, vote, base: LogId { ballot, index: Index(5) }, entries, ..Image::default() }
+}
+
+fn decode(hex: &str) -> Record {
+    let byte = |at| u8::from_str_radix(&hex[at..at + 2], 16).expect("hexadecimal digits");
+    let bytes: Vec<u8> = (0..hex.len()).step_by(2).map(byte).collect();
+    postcard::from_bytes(&bytes).expect("a record")
+}
+
+/// The voters that node 1 uses, if it has the state up to index 5.
+fn recovered_voters(image: &Image, configured: &[u64]) -> Voters {
+    let config = Config { applied: Index(5), ..Config::new(id(1), voters(configured)) };
+    let log = Log::recover(config, image.clone(), 1, Time::ZERO).expect("a valid image");
+    log.voters().clone()
+}
+
+fn checkpoint_of(image: Image, config: Config) -> Image {
+    let config = Config { applied: Index(5), ..config };
+    let log = Log::recover(config, image, 1, Time::ZERO).expect("a valid image");
+
+    let mut replayed = Image::default();
+    log.checkpoint(&mut |record| Log::absorb(&mut replayed, record).expect("records that fit"));
+    replayed
+}
+
+#[test]
+pub fn a_compacted_log_without_a_snapshot_opens_as_each_release_wrote_it() {
+    for (name, records) in RELEASED {
+        let mut image = if name.ends_with("checkpoint") { Image::default() } else { imported() };
+        for record in records.split(' ').map(decode) {
+            assert_eq!(Log::absorb(&mut image, record), Ok(()), "{name}");
+        }
+
+        let config = Config::new(id(1), voters(&[1, 2, 3]));
+        let replayed = checkpoint_of(image.clone(), config.clone());
+        for image in [image, replayed] {
+            assert_eq!(image.base, imported().base, "{name}");
+            assert_eq!(image.entries, imported().entries, "{name}");
+            for configured in [&[1, 2, 3][..], &[1], &[1, 2, 9], &[1, 4, 5, 9], &[1, 2, 3, 4, 5]] {
+                assert_eq!(recovered_voters(&image, configured), voters(&[1, 2, 3]), "{name}, {configured:?}");
+            }
+
+            let without_state = Log::recover(config.clone(), image, 1, Time::ZERO);
+            assert!(without_state.is_err(), "{name}");
+        }
+    }
+}
+
+/// The record has only one reading, so even a list that would explain the base's entry does not replace it.
+#[test]
+pub fn recorded_initial_voters_are_never_treated_as_contacts() {
+    for recorded in [&[1][..], &[1, 2, 3]] {
+        let image = checkpoint_of(imported(), Config::new(id(1), voters(recorded)));
+        assert_eq!(recovered_voters(&image, &[1, 2, 3, 4, 9]), voters(recorded));
+    }
+}
+
+#[test]
+pub fn the_contacts_in_a_checkpoint_do_not_exclude_a_node_that_has_voted() {
+    let as_joining = Config { joins: true, ..Config::new(id(1), voters(&[2])) };
+    let image = checkpoint_of(imported(), as_joining);
+    assert_eq!(recovered_voters(&image, &[1, 2, 3]), voters(&[1, 2, 3]));
+}
+
+/// Releases up to 0.1.0 stored a fetched snapshot with the contacts of its sender. Node 2 has written the last entry.
+#[test]
+pub fn stored_contacts_are_not_the_voters_even_without_chunks() {
+    for (contacts, configured, base) in [
+        (&[1][..], &[1, 2, 3][..], 5),
+        (&[1], &[1, 3, 4], 5),
+        (&[1, 3], &[1, 2, 3], 5),
+        (&[1, 3, 6], &[1, 2, 3, 4, 5], 5),
+        (&[1, 4, 5], &[1, 2, 3], 4),
+    ] {
+        let epoch = Epoch { since: Index::ZERO, voters: Arc::new(voters(contacts)) };
+        let snapshot = Snapshot::new(at(5), epoch, Vec::new());
+        let image = Image { base: at(base), ..compacted(Some(snapshot)) };
+        assert_eq!(recovered_voters(&image, configured), voters(configured), "{contacts:?}");
+    }
+}
+
+#[test]
+pub fn a_record_of_initial_voters_does_not_replace_a_snapshot() {
+    let epoch = snapshot(at(5)).epoch;
+    for base in [LogId::ZERO, at(5)] {
+        let record = Record::Snapshot { last: LogId::ZERO, epoch: epoch.clone(), parts: 0, base, keep: true };
+        let result = Log::absorb(&mut compacted(Some(snapshot(at(5)))), record);
+        assert_eq!(result, Err(RecordError::Unfit { last: Index::ZERO }.into()));
     }
 }
 
