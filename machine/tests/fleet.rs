@@ -290,6 +290,24 @@ fn the_digest_covers_the_keys_and_the_members() {
     assert_ne!(digest(1, 0), digest(1, 1));
 }
 
+/// The digest of a probe is its records, without their number.
+#[test]
+fn the_digest_tells_a_key_from_an_item_of_the_member_before_it() {
+    let digest = |members: &[(u64, &[u64])]| {
+        let mut fleet = Fleet::new();
+        for &(key, records) in members {
+            fleet.insert(key, Probe { records: records.to_vec(), ..Probe::default() });
+        }
+
+        let mut hasher = DefaultHasher::new();
+        fleet.digest(&mut hasher);
+        hasher.finish()
+    };
+
+    assert_ne!(digest(&[(1, &[2])]), digest(&[(1, &[]), (2, &[])]));
+    assert_ne!(digest(&[(1, &[2]), (2, &[])]), digest(&[(1, &[]), (2, &[2])]));
+}
+
 #[test]
 fn every_member_learns_that_checkpoints_will_be_taken() {
     let mut fleet = Fleet::new();

@@ -1,6 +1,9 @@
 //! A pair passes each input to the halves that it concerns.
 
-use std::hash::{DefaultHasher, Hasher};
+use std::{
+    collections::BTreeSet,
+    hash::{DefaultHasher, Hasher},
+};
 
 use quorate_machine::{
     Durable, Effect, EffectOf,
@@ -124,20 +127,23 @@ fn an_error_names_its_half() {
     assert_eq!(Two::recover((true, false), Default::default(), 7, NOW).unwrap_err(), Second("invalid"));
 }
 
+/// The digest of a probe is its records, without their number.
 #[test]
-fn the_digest_covers_both_halves() {
-    let digest = |pair: &Two| {
-        let mut hasher = DefaultHasher::new();
-        pair.digest(&mut hasher);
-        hasher.finish()
-    };
+fn the_digest_tells_which_part_has_each_item() {
+    let lists: [&[u64]; 6] = [&[], &[0], &[8], &[0, 0], &[0, 8], &[8, 0]];
+    let probe = |records: &[u64]| Probe { records: records.to_vec(), ..Probe::default() };
 
-    let mut pair = Pair::new(Probe::default(), Probe::default());
-    let empty = digest(&pair);
-    pair.first_mut().records.push(1);
-    let with_first = digest(&pair);
-    pair.second_mut().records.push(1);
-    assert!(empty != with_first && with_first != digest(&pair));
+    let mut digests = BTreeSet::new();
+    for first in lists {
+        for second in lists {
+            for third in lists {
+                let three = Three::new(probe(first), Two::new(probe(second), probe(third)));
+                let mut hasher = DefaultHasher::new();
+                three.digest(&mut hasher);
+                assert!(digests.insert(hasher.finish()), "{first:?}, {second:?}, {third:?}");
+            }
+        }
+    }
 }
 
 #[test]

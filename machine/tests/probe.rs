@@ -40,7 +40,9 @@ impl Machine for Probe {
     }
 
     fn digest(&self, hasher: &mut dyn Hasher) {
-        hasher.write_usize(self.records.len());
+        for record in &self.records {
+            hasher.write_u64(*record);
+        }
     }
 }
 
