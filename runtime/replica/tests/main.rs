@@ -36,6 +36,7 @@ mod persistent;
 mod persistent_archive;
 mod persistent_cluster;
 mod persistent_faults;
+mod persistent_joining;
 mod persistent_sessions;
 mod persistent_slow;
 mod persistent_starts;
