@@ -14,7 +14,7 @@ pub use self::{
     merge::{frontier, sort_causally},
     retire::{NotRetired, Pruned, Retirement},
 };
-use crate::{Dot, Gap, Overflow};
+use crate::{Dot, Gap, Overflow, text::Name};
 
 /// A vector clock (Mattern 1988; Fidge 1988): for each actor, the number of its events that have been seen.
 /// If it counts writes, it is also called a version vector (Parker 1983).
@@ -314,12 +314,14 @@ impl<A> Default for VClock<A> {
     }
 }
 
+/// Writes `{a:1, b:2}`. An actor that is empty, or contains whitespace, commas, braces or quotes, is written as a JSON
+/// string.
 impl<A: fmt::Display> fmt::Display for VClock<A> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("{")?;
         for (at, dot) in self.iter().enumerate() {
             let comma = if at == 0 { "" } else { ", " };
-            write!(f, "{comma}{dot}")?;
+            write!(f, "{comma}{}:{}", Name::in_clock(dot.actor), dot.counter)?;
         }
         f.write_str("}")
     }

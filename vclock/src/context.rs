@@ -12,7 +12,7 @@ use core::{borrow::Borrow, fmt, num::NonZeroU64};
 use thiserror::Error;
 
 use self::seen::Seen;
-use crate::{Dot, DotRange, Overflow, VClock};
+use crate::{Dot, DotRange, Overflow, VClock, text::Name};
 
 /// A causal context: a set of events that may have gaps, as in delta CRDTs (Almeida, Shoker and Baquero
 /// 2018). Also called a version vector with exceptions (Malkhi and Terry 2005).
@@ -221,7 +221,7 @@ impl<A: fmt::Display> fmt::Display for CausalContext<A> {
         f.write_str("{")?;
         for (at, (actor, seen)) in self.actors.iter().enumerate() {
             let comma = if at == 0 { "" } else { ", " };
-            write!(f, "{comma}{actor}:{seen}")?;
+            write!(f, "{comma}{}:{seen}", Name::in_context(actor))?;
         }
         f.write_str("}")
     }

@@ -12,7 +12,7 @@ use core::{cmp::Ordering, fmt};
 
 use self::entry::Entry;
 pub use self::write::{Amnesia, UpdateError};
-use crate::{Dot, VClock};
+use crate::{Dot, VClock, text::Name};
 
 /// A dotted version vector set: the concurrent values (siblings) of one key in a Dynamo-style store (Preguiça
 /// et al. 2012; Almeida et al. 2014). As a CRDT, it is a multi-value register.
@@ -185,7 +185,7 @@ impl<A: fmt::Display, V: fmt::Display> fmt::Display for Siblings<A, V> {
         f.write_str("{")?;
         for (at, entry) in self.entries.iter().enumerate() {
             let comma = if at == 0 { "" } else { ", " };
-            write!(f, "{comma}{}:{}", entry.actor, entry.seen)?;
+            write!(f, "{comma}{}:{}", Name::in_clock(&entry.actor), entry.seen)?;
             for (at, value) in entry.values.iter().enumerate() {
                 let separator = if at == 0 { "(" } else { ", " };
                 write!(f, "{separator}{value}")?;

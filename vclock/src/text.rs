@@ -1,5 +1,6 @@
 //! Parses clocks and stamps.
 
+mod name;
 mod scan;
 mod stamps;
 
@@ -8,7 +9,10 @@ use core::str::FromStr;
 
 use thiserror::Error;
 
-pub(crate) use self::scan::Scanner;
+pub(crate) use self::{
+    name::{Name, Quoted, is_control_or_line_break},
+    scan::Scanner,
+};
 use crate::VClock;
 
 /// Why a text is not a valid clock, context, stamp or dot.
@@ -91,9 +95,8 @@ pub enum TextMistake {
 /// or quotes, with `=` for `:`, or with spaces for commas. An entry of zero is left out.
 ///
 /// A name without quotes ends at a space, comma, brace or quote, and before the last colon: `10.0.0.1:7001:3`
-/// is a single entry. Write other names in quotes, with the escapes of JSON. [`Display`](core::fmt::Display)
-/// writes no quotes, so its output cannot be parsed if a name needs them. For other types of actors, use
-/// [`VClock::parse`].
+/// is a single entry. Write other names in quotes, with the escapes of JSON, as [`Display`](core::fmt::Display)
+/// does. For other types of actors, use [`VClock::parse`].
 ///
 /// ```
 /// use quorate_vclock::{TextMistake, VClock};

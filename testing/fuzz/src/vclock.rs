@@ -88,15 +88,7 @@ fn check_stamp(bytes: &[u8]) {
 pub fn shiviz(data: &[u8]) {
     let Ok(text) = core::str::from_utf8(data) else { return };
     match text.parse::<VClock<String>>() {
-        Ok(clock) => {
-            let is_plain = |name: &str| {
-                !name.is_empty()
-                    && !name.contains(|char: char| char.is_whitespace() || ",{}\"".contains(char))
-            };
-            if clock.iter().all(|dot| is_plain(dot.actor)) {
-                assert_eq!(clock.to_string().parse().as_ref(), Ok(&clock));
-            }
-        }
+        Ok(clock) => assert_eq!(clock.to_string().parse().as_ref(), Ok(&clock)),
         Err(error) => assert!((1..=text.chars().count() + 1).contains(&error.column), "{error}"),
     }
 

@@ -10,8 +10,8 @@ use crate::{TextError, TextMistake, text::Scanner};
 /// takes gigabytes.
 const RANGE_EVENTS_MAX: u64 = 1 << 24;
 
-/// Parses the output of `Display`: `{a:2+5+8..=9, b:0+3}`. Actors may be in any order, and must not contain
-/// spaces, commas, braces or quotes. Whitespace around entries and braces is ignored.
+/// Parses the output of `Display`: `{a:2+5+8..=9, b:0+3}`. Actors may be in any order. One that contains
+/// whitespace, commas, braces or quotes is a JSON string. Whitespace around entries and braces is ignored.
 ///
 /// Like deserialization, it rejects duplicate actors, actors without events, and events that are out of
 /// order. Ranges may have 2²⁴ events in total, which take about 3 MB; beyond that, memory is proportional to
@@ -33,8 +33,7 @@ impl<A: Ord + FromStr> FromStr for CausalContext<A> {
             }
 
             let start = scanner;
-            let (entry, _) = start.word();
-            let actor = scanner.actor_before_colon(entry)?;
+            let actor = scanner.actor_of_context()?;
             let seen = events(&mut scanner, &mut budget)?;
             if actors.insert(actor, seen).is_some() {
                 return Err(start.mistake(TextMistake::Twice));

@@ -4,7 +4,10 @@ use core::fmt::{Display, Write as _};
 use thiserror::Error;
 
 use super::layout::{Delimiter, is_expression, split};
-use crate::VClock;
+use crate::{
+    VClock,
+    text::{Quoted, is_control_or_line_break},
+};
 
 /// The host's name cannot be written. Nothing was appended.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
@@ -39,26 +42,9 @@ pub fn write_event<A: Display>(
 
     let _ = write!(log, "\n{host} {{");
     for (nth, dot) in clock.iter().enumerate() {
-        log.push_str(if nth == 0 { "\"" } else { ", \"" });
-        push_escaped(log, &dot.actor.to_string());
-        let _ = write!(log, "\": {}", dot.counter);
+        let comma = if nth == 0 { "" } else { ", " };
+        let _ = write!(log, "{comma}{}: {}", Quoted(dot.actor), dot.counter);
     }
     log.push_str("}\n");
     Ok(())
-}
-
-fn is_control_or_line_break(char: char) -> bool {
-    char.is_control() || matches!(char, '\u{2028}' | '\u{2029}')
-}
-
-fn push_escaped(log: &mut String, name: &str) {
-    for char in name.chars() {
-        match char {
-            '"' | '\\' => log.extend(['\\', char]),
-            char if is_control_or_line_break(char) => {
-                let _ = write!(log, "\\u{:04x}", u32::from(char));
-            }
-            char => log.push(char),
-        }
-    }
 }

@@ -1,7 +1,7 @@
 use alloc::{borrow::ToOwned as _, string::String};
 use core::{num::NonZeroU64, str::FromStr};
 
-use super::{TextError, TextMistake};
+use super::{TextError, TextMistake, name::ends_word};
 
 /// The rest of a text that is being parsed.
 #[derive(Clone, Copy)]
@@ -91,13 +91,28 @@ impl<'a> Scanner<'a> {
     }
 
     /// Takes an actor and its colon, which is the last one of `entry`. The rest must start with `entry`.
-    pub(crate) fn actor_before_colon<A: FromStr>(&mut self, entry: &str) -> Result<A, TextError> {
+    pub(super) fn actor_before_colon<A: FromStr>(&mut self, entry: &str) -> Result<A, TextError> {
         let Some((name, _)) = entry.rsplit_once(':') else {
             return Err(self.error_at(&self.rest[entry.len()..], TextMistake::Colon));
         };
         let actor = self.actor(name)?;
         self.rest = &self.rest[name.len() + 1..];
         Ok(actor)
+    }
+
+    /// Takes an actor of a context, with or without quotes, and its colon.
+    pub(crate) fn actor_of_context<A: FromStr>(&mut self) -> Result<A, TextError> {
+        if !self.starts_with('"') {
+            let (entry, _) = self.word();
+            return self.actor_before_colon(entry);
+        }
+
+        let start = *self;
+        let name = self.quoted()?;
+        if !self.take(':') {
+            return Err(self.mistake(TextMistake::Colon));
+        }
+        start.actor(&name)
     }
 
     /// An actor and its counter.
@@ -128,9 +143,8 @@ impl<'a> Scanner<'a> {
     }
 
     /// The text up to the next space, comma, brace or quote, and the rest.
-    pub(crate) fn word(&self) -> (&'a str, &'a str) {
-        let ends = |char: char| char.is_whitespace() || matches!(char, ',' | '{' | '}' | '"');
-        self.rest.split_at(self.rest.find(ends).unwrap_or(self.rest.len()))
+    fn word(&self) -> (&'a str, &'a str) {
+        self.rest.split_at(self.rest.find(ends_word).unwrap_or(self.rest.len()))
     }
 
     fn counter(&mut self) -> Result<u64, TextError> {

@@ -2,6 +2,7 @@
 //! saves nothing.
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
+mod actors;
 mod config;
 mod json;
 mod tagged;

@@ -27,13 +27,16 @@ fn name(rng: &mut Rng, chars: &str) -> String {
     (0..=rng.below(4)).map(|_| pick(rng, &chars)).collect()
 }
 
-/// The characters of actors in clocks and contexts.
-const BARE: &str = "a1:=@.+-[]日";
+/// A name with any characters, or only with those that need no quotes. It may be empty.
+fn actor(rng: &mut Rng) -> String {
+    let chars = pick(rng, &["a1:=@.+-[]\\日", "a1:=@.+, {}\"\\\n\0\u{a0}\u{2028}日"]);
+    if rng.below(9) == 0 { String::new() } else { name(rng, chars) }
+}
 
 fn context(rng: &mut Rng) -> CausalContext<String> {
     let mut context = CausalContext::new();
     for _ in 0..rng.below(4) {
-        let actor = name(rng, BARE);
+        let actor = actor(rng);
         let far = number(rng);
         for _ in 0..=rng.below(4) {
             let first = pick(rng, &[1, 1, far]).saturating_add(rng.below(3) * rng.below(70));
@@ -83,7 +86,7 @@ fn round_trip<T: Display + FromStr<Err = TextError> + PartialEq + Debug>(
 fn stamps_and_dots_round_trip_with_any_actor() {
     let rng = &mut Rng::new(47);
     for _ in 0..scaled(20_000) {
-        let actor = name(rng, "a1:=@.+, {}\"\n日").repeat(usize::from(rng.below(9) > 0));
+        let actor = actor(rng);
         let a = number(rng);
         let b = number(rng);
         round_trip(rng, &HlcStamp::new(a - 1, u32::try_from(b >> 32).unwrap()));
@@ -99,7 +102,7 @@ fn stamps_and_dots_round_trip_with_any_actor() {
 fn clocks_round_trip_with_any_type_of_actor() {
     let rng = &mut Rng::new(47);
     for _ in 0..scaled(10_000) {
-        let names: VClock<String> = (0..rng.below(4)).map(|_| (name(rng, BARE), number(rng))).collect();
+        let names: VClock<String> = (0..rng.below(4)).map(|_| (actor(rng), number(rng))).collect();
         round_trip(rng, &names);
         let ids: VClock<NodeId> = (0..rng.below(4)).map(|_| (NodeId(number(rng)), number(rng))).collect();
         assert_eq!(VClock::parse(&ids.to_string()), Ok(ids));
@@ -137,6 +140,27 @@ fn contexts_and_tree_stamps_round_trip_and_stay_canonical() {
         }
     }
     assert!(accepted.iter().all(|count| *count > 5), "{accepted:?}");
+}
+
+#[test]
+pub(crate) fn exactly_the_names_that_need_quotes_get_them() {
+    for (name, in_clock, in_context) in [
+        ("db:5432", "{db:5432:3}", "{db:5432:3}"),
+        (r"a\b", r"{a\b:3}", r"{a\b:3}"),
+        ("", r#"{"":3}"#, "{:3}"),
+        (" b", r#"{" b":3}"#, r#"{" b":3}"#),
+        ("db:5432 (eu)", r#"{"db:5432 (eu)":3}"#, r#"{"db:5432 (eu)":3}"#),
+        ("a:1,b", r#"{"a:1,b":3}"#, r#"{"a:1,b":3}"#),
+        (r#""a""#, r#"{"\"a\"":3}"#, r#"{"\"a\"":3}"#),
+    ] {
+        let clock = VClock::from([(name.to_owned(), 3)]);
+        assert_eq!(clock.to_string(), in_clock);
+        assert_eq!(in_clock.parse(), Ok(clock));
+
+        let context: CausalContext<_> = (1..=3).map(|nth| Dot::new(name.to_owned(), nth).unwrap()).collect();
+        assert_eq!(context.to_string(), in_context);
+        assert_eq!(in_context.parse(), Ok(context));
+    }
 }
 
 #[test]
@@ -178,6 +202,9 @@ pub(crate) fn invalid_values_are_rejected_at_their_column() {
     rejects::<DotRange<u8>>(&[("7:3..=2", 7, Backwards), ("7:0..=2", 3, Zero), ("7:1..2", 6, Separator)]);
     rejects::<CausalContext<u8>>(&[
         ("{1:1", 5, Close),
+        ("{\"1:1}", 2, Quote),
+        ("{\"1\"1}", 5, Colon),
+        ("{\"x\":1}", 2, InvalidActor),
         ("{1:0}", 4, Zero),
         ("{1:2+3}", 6, NoGap),
         ("{1:2+9+5}", 8, NoGap),

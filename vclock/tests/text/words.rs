@@ -40,8 +40,8 @@ fn forgiving_variants_are_read() {
     }
     assert_eq!(read("{}").as_deref(), Ok("{}"));
     assert_eq!(read("{a:0}").as_deref(), Ok("{}"));
-    assert_eq!(read(r#"{"a \"b\"\\\/\n\ud83d\ude00": 3}"#).as_deref(), Ok("{a \"b\"\\/\n😀:3}"));
-    assert_eq!(read(r#"{"\r\t\b\f": 3}"#).as_deref(), Ok("{\r\t\u{8}\u{c}:3}"));
+    assert_eq!(read(r#"{"a \"b\"\\\/\n\ud83d\ude00": 3}"#).as_deref(), Ok(r#"{"a \"b\"\\/\u000a😀":3}"#));
+    assert_eq!(read(r#"{"\r\t\b\f": 3}"#).as_deref(), Ok(r#"{"\u000d\u0009\u0008\u000c":3}"#));
     assert_eq!(read("127.0.0.1:7001 : 3").as_deref(), Ok("{127.0.0.1:7001:3}"));
 }
 
