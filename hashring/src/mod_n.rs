@@ -16,6 +16,9 @@ use crate::{
 /// adding a node moves `n / (n + 1)` of all keys, where `1 / (n + 1)` would be enough, and removing one moves
 /// as many. Use it only if the nodes never change, or if nothing is stored on them.
 ///
+/// Four hash functions of the feature `compat` fill only the top 32 or 14 bits of a [`KeyHash`]. If `n` is even, the
+/// remainder is that of those bits alone.
+///
 /// ```
 /// use quorate_hashring::{Elastic as _, Hashing, KeyHash, ModN, Node, Place as _};
 ///
@@ -63,6 +66,16 @@ impl ModN {
         &self.hashing
     }
 
+    /// The number whose remainder selects the node. A short hash ends in zeros, with which an even number of nodes
+    /// would not all get keys. With an odd number, the zeros only permute the nodes, so they stay.
+    #[inline]
+    fn dividend(&self, hash: KeyHash) -> u64 {
+        let unused_bits = self.hashing.unused_bits();
+        let is_short = hash.get().trailing_zeros() >= unused_bits; // unlike a salted hash, or the caller's own
+        let is_even = self.order.len() % 2 == 0;
+        if is_short && is_even { hash.get() >> unused_bits } else { hash.get() }
+    }
+
     fn rebuild(&mut self) {
         self.order = self.nodes.by_name().map(|(index, _)| index).collect();
     }
@@ -80,7 +93,7 @@ impl Place for ModN {
 
     #[inline]
     fn locate(&self, hash: KeyHash) -> Option<NodeIx> {
-        let place = hash.get().checked_rem(self.order.len() as u64)?;
+        let place = self.dividend(hash).checked_rem(self.order.len() as u64)?;
         self.order.get(usize::try_from(place).ok()?).copied()
     }
 

@@ -9,12 +9,12 @@
 //!
 //! ```
 //! use quorate_hashring::plan::{MoveLimits, Progress, Schedule};
-//! use quorate_hashring::{Node, Nodes, Plan, SlotSpec, Slots};
+//! use quorate_hashring::{Node, Nodes, Place as _, Plan, SlotSpec, Slots};
 //!
 //! let spec = SlotSpec { count: 1_000, copies: 2, ..SlotSpec::default() };
 //! let mut old = Slots::new(spec)?.with_nodes(Nodes::of(["a", "b", "c", "d"].map(Node::new))?);
 //! old.add(Node::new("e"))?;
-//! let new = old.rebalanced();
+//! let new = old.retargeted_evenly(old.nodes())?;
 //!
 //! let plan = Plan::between(&old, &new, 2)?;
 //! assert_eq!(plan.moved().to_string(), "1/5");

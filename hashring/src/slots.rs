@@ -24,9 +24,9 @@ use crate::{
 
 /// Hash slots: hashes keys to a fixed number of slots (partitions), and stores the nodes of each slot.
 ///
-/// This is the default choice for storage. A new node gets no slots by itself: [`Slots::rebalanced`] computes
-/// the balanced table, a [`Plan`](crate::Plan) lists what has to move, and the operator decides when to do
-/// it. Redis Cluster (16,384 slots), Couchbase (1,024 vBuckets) and many others work this way.
+/// This is the default choice for storage. A new node gets no slots by itself: [`Slots::retargeted_evenly`]
+/// computes the balanced table, a [`Plan`](crate::Plan) lists what has to move, and the operator decides when to
+/// do it. Redis Cluster (16,384 slots), Couchbase (1,024 vBuckets) and many others work this way.
 ///
 /// Each node is within one slot of its exact share. To keep that difference small, use at least a hundred
 /// slots per node for the largest cluster that you expect. A change moves the minimum number of slots. A
@@ -43,7 +43,7 @@ use crate::{
 /// slots.add(Node::new("d"))?; // has no slots yet
 /// assert_eq!(slots.owner(b"user:17"), before.as_ref());
 ///
-/// let after = slots.rebalanced();
+/// let after = slots.retargeted_evenly(slots.nodes())?;
 /// assert_eq!(after.load("d"), Some(512)); // a quarter of all replicas, and nothing else has moved
 /// assert!(after.epoch() > slots.epoch());
 /// # Ok::<(), Box<dyn std::error::Error>>(())

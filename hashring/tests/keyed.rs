@@ -6,6 +6,7 @@ mod jump;
 mod kinds;
 mod laws;
 mod maglev;
+mod mod_n;
 mod named;
 mod stored;
 mod ties;

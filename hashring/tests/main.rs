@@ -7,6 +7,7 @@ mod golden;
 mod keyed;
 mod maglev_fill;
 mod map;
+mod options;
 mod parse;
 mod partitions;
 mod rendezvous_score;

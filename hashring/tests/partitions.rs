@@ -2,6 +2,7 @@
 #![allow(clippy::unwrap_used, reason = "a test fails loudly")]
 
 mod executor;
+mod failover;
 mod loads;
 mod plans;
 mod range_model;

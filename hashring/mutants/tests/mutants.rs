@@ -27,6 +27,7 @@ mod keyed {
     pub(crate) mod jump;
     pub(crate) mod kinds;
     pub(crate) mod laws;
+    pub(crate) mod mod_n;
     pub(crate) mod stored;
     pub(crate) mod ties;
 }
@@ -42,6 +43,7 @@ mod statistics {
 #[path = "../../tests/partitions"]
 mod partitions {
     pub(crate) mod executor;
+    pub(crate) mod failover;
     pub(crate) mod loads;
     pub(crate) mod plans;
     pub(crate) mod range_model;

@@ -1,5 +1,6 @@
 //! The number of slots of a table.
 
+use alloc::{format, string::String};
 use core::fmt;
 
 /// The number of slots of a [`Maglev`](crate::Maglev) table: a prime. It is a fixed parameter and does not
@@ -88,16 +89,20 @@ const fn smallest_divisor(number: u32) -> Option<u32> {
     None
 }
 
+fn why_not_prime(number: u32, divisor: u32) -> String {
+    if number < 2 { "below 2".into() } else { format!("divisible by {divisor}") }
+}
+
 /// A table cannot have this number of slots.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum MaglevSizeError {
     /// The number is not prime.
-    #[error("the number of slots must be prime, but {slots} is divisible by {divisor}")]
+    #[error("the number of slots must be prime, but {slots} is {}", why_not_prime(*.slots, *.divisor))]
     NotPrime {
         /// The number.
         slots: u32,
-        /// One of its divisors.
+        /// One of its divisors. For 0 and 1, it is the number itself.
         divisor: u32,
     },
     /// The number is above the limit.

@@ -18,9 +18,11 @@ impl Ring {
     ///
     /// Random tokens must be numerous, because shares deviate by `1/√v` for `v` tokens per node. A few
     /// allocated tokens balance better than many random ones: see `testing/bench/docs/hashring.md`. The
-    /// algorithm follows Lambov's allocator for Cassandra (CASSANDRA-7032), but considers only the first
-    /// replica. When a node is removed, its share goes to its neighbours on the ring, and shares stay uneven
-    /// until other nodes are added.
+    /// algorithm follows Lambov's allocator for Cassandra (CASSANDRA-7032). When a node is removed, its share
+    /// goes to its neighbours on the ring, and shares stay uneven until other nodes are added.
+    ///
+    /// **It balances only the first replica.** With several replicas on few nodes, one node can hold nearly twice as
+    /// many as another, which is worse than with random tokens. [`Slots`](crate::Slots) balances all replicas.
     ///
     /// Takes `O(T log T)` for a ring of `T` tokens, and about as much memory as the ring.
     ///

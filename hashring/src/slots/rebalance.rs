@@ -10,6 +10,7 @@
 mod assignment;
 mod augment;
 mod deficits;
+mod order;
 mod owners;
 
 use alloc::{
@@ -19,7 +20,7 @@ use alloc::{
     vec::Vec,
 };
 
-use self::{assignment::Assignment, deficits::Deficits};
+use self::{assignment::Assignment, deficits::Deficits, order::Order};
 use super::{
     Slots,
     apportion::{Claim, apportion},
@@ -82,6 +83,10 @@ impl Slots {
     /// Computes the balanced table: each node has its share of all replicas by weight, to within one slot,
     /// and no other such table needs fewer moves.
     ///
+    /// **With several replicas, prefer [`Slots::retargeted_evenly`].** This method moves the lowest slots first, so
+    /// nodes that join one after another share most of their slots. If one fails, a single other node can get
+    /// nearly all of its load.
+    ///
     /// With one replica the result is optimal: only the excess of overloaded nodes moves. If shares are not
     /// whole numbers, the extra slots go first to nodes that already have them, then by largest remainder,
     /// then by name. With several replicas, the number per node is first chosen in the same way. The moves
@@ -102,18 +107,22 @@ impl Slots {
     #[must_use]
     pub fn rebalanced(&self) -> Self {
         let mut new = self.clone();
-        new.rewrite(Rebalancer::new(self, &BTreeSet::new()).run());
+        new.rewrite(Rebalancer::new(self, &BTreeSet::new()).run(Order::Ascending));
         new
     }
 
     /// Drains nodes: like [`Slots::rebalanced`], but the named nodes get no slots, so that you can remove
-    /// them.
+    /// them. [`Slots::retargeted_evenly`] drains the nodes that are missing from its list.
     ///
     /// # Errors
     ///
     /// See [`DrainReason`].
     #[doc(alias = "decommission")]
     pub fn drained(&self, names: &[&str]) -> Result<Self, DrainError> {
+        self.drained_in(Order::Ascending, names)
+    }
+
+    fn drained_in(&self, order: Order, names: &[&str]) -> Result<Self, DrainError> {
         let mut leaving = BTreeSet::new();
         for (position, name) in names.iter().enumerate() {
             let failed = |reason| DrainError { position, reason };
@@ -128,18 +137,54 @@ impl Slots {
         }
 
         let mut new = self.clone();
-        new.rewrite(Rebalancer::new(self, &leaving).run());
+        new.rewrite(Rebalancer::new(self, &leaving).run(order));
         Ok(new)
     }
 
-    /// Computes the balanced table for another list of nodes. New nodes get their share, and weights are
-    /// those of the list. Nodes that are missing from the list get no slots; remove them when everything has
-    /// moved.
+    /// Computes the balanced table for another list of nodes, so that each node shares its slots with many others
+    /// (declustered placement). New nodes get their share, and weights are those of the list. Nodes that are missing
+    /// from the list get no slots; remove them when everything has moved.
+    ///
+    /// Shares, the number of moves and the time are as in [`Slots::rebalanced`], but the slots that move are chosen
+    /// pseudorandomly, from the names and weights of the nodes. So the load of a failed node goes to many others,
+    /// even in a table that has grown node by node. It never moves a replica only for that purpose, so a table
+    /// from the other methods improves only as it changes.
+    ///
+    /// ```
+    /// use quorate_hashring::{Node, Nodes, Place as _, SlotSpec, Slots};
+    ///
+    /// let nodes = |count| Nodes::of((0..count).map(|number| Node::new(format!("store-{number}"))));
+    /// let mut slots = Slots::new(SlotSpec { count: 1_024, copies: 2, ..SlotSpec::default() })?;
+    /// for count in 2..=8 {
+    ///     slots = slots.retargeted_evenly(&nodes(count)?)?;
+    /// }
+    /// assert_eq!(slots.load("store-7"), Some(256));
+    ///
+    /// // After `add` or `set_weight`, pass the table's own nodes.
+    /// slots.add(Node::new("store-8"))?;
+    /// slots = slots.retargeted_evenly(slots.nodes())?;
+    /// assert!(slots.load("store-8") >= Some(227));
+    /// # Ok::<(), Box<dyn std::error::Error>>(())
+    /// ```
+    ///
+    /// # Errors
+    ///
+    /// See [`RetargetError`].
+    #[doc(alias("declustered", "scatter_width"))]
+    pub fn retargeted_evenly(&self, nodes: &Nodes) -> Result<Self, RetargetError> {
+        self.retargeted_in(Order::Shuffled, nodes)
+    }
+
+    /// Like [`Slots::retargeted_evenly`], but moves the lowest slots first, as [`Slots::rebalanced`] does.
     ///
     /// # Errors
     ///
     /// See [`RetargetError`].
     pub fn retargeted(&self, nodes: &Nodes) -> Result<Self, RetargetError> {
+        self.retargeted_in(Order::Ascending, nodes)
+    }
+
+    fn retargeted_in(&self, order: Order, nodes: &Nodes) -> Result<Self, RetargetError> {
         let mut new = self.clone();
         if self.nodes.is_empty() {
             return Ok(new.with_nodes(nodes.clone()));
@@ -158,7 +203,7 @@ impl Slots {
 
         let gone = self.nodes.by_name().map(|(_, node)| node.name());
         let gone: Vec<&str> = gone.filter(|name| nodes.find(name).is_none()).collect();
-        match new.drained(&gone) {
+        match new.drained_in(order, &gone) {
             Ok(new) => Ok(new),
             Err(DrainError { position, reason }) => {
                 let name = gone.get(position).copied().unwrap_or_default().into();
@@ -170,7 +215,7 @@ impl Slots {
     /// Gives each node its share of a new table.
     pub(super) fn settle(&mut self) {
         let epoch = self.epoch;
-        let replicas = Rebalancer::new(self, &BTreeSet::new()).run();
+        let replicas = Rebalancer::new(self, &BTreeSet::new()).run(Order::Ascending);
         self.rewrite(replicas);
         self.epoch = epoch;
     }
@@ -260,9 +305,12 @@ impl Rebalancer {
     }
 
     /// The replicas of each slot.
-    fn run(mut self) -> impl Iterator<Item = Vec<NodeIx>> {
+    fn run(mut self, order: Order) -> impl Iterator<Item = Vec<NodeIx>> {
         if !self.indexes.is_empty() {
-            self.direct();
+            match order {
+                Order::Ascending => self.direct(),
+                Order::Shuffled => self.direct_shuffled(),
+            }
             self.chains();
             self.owners();
         }
@@ -281,20 +329,25 @@ impl Rebalancer {
                 continue;
             }
             for place in 0..self.copies {
-                let from = self.at(slot, place);
-                if from.is_some_and(|rank| !self.has_excess(rank)) {
-                    continue;
-                }
-
-                if let Some(to) = self.deficits.pick(|group| self.has_group(slot, group, from)) {
-                    self.slots.put(slot, from, to);
-                    if let Some(from) = from {
-                        self.adjust(from, -1);
-                    }
-                    self.adjust(to, 1);
-                }
+                self.move_directly(slot, place);
             }
         }
+    }
+
+    /// Makes the direct move of one replica, and returns whether there was one.
+    fn move_directly(&mut self, slot: usize, place: usize) -> bool {
+        let from = self.at(slot, place);
+        if from.is_some_and(|rank| !self.has_excess(rank)) {
+            return false;
+        }
+        let Some(to) = self.deficits.pick(|group| self.has_group(slot, group, from)) else { return false };
+
+        self.slots.put(slot, from, to);
+        if let Some(from) = from {
+            self.adjust(from, -1);
+        }
+        self.adjust(to, 1);
+        true
     }
 
     fn at(&self, slot: usize, place: usize) -> Option<Rank> {

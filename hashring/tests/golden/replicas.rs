@@ -111,13 +111,17 @@ fn the_replicas_of_a_map_match_their_golden_file() {
     files::assert_unchanged("map.txt", &text);
 }
 
+fn replicas_of_slots(slots: &Slots) -> String {
+    let replicas = |slot| letters(slots.nodes(), slots.replicas(slot).iter().copied().map(Some));
+    let words: Vec<_> = (0..slots.count()).map(replicas).collect();
+    words.join(" ")
+}
+
 /// The replicas of all slots after each of a series of changes.
 fn rebalancings(spec: SlotSpec) -> String {
     let mut text = format!("{} replicas, apart at {:?}\n", spec.copies, spec.apart);
     let mut record = |change: &str, slots: &Slots| {
-        let replicas = |slot| letters(slots.nodes(), slots.replicas(slot).iter().copied().map(Some));
-        let words: Vec<_> = (0..slots.count()).map(replicas).collect();
-        writeln!(text, "  {change}: {}", words.join(" ")).unwrap();
+        writeln!(text, "  {change}: {}", replicas_of_slots(slots)).unwrap();
     };
 
     let mut initial = nodes();
@@ -160,6 +164,21 @@ fn rebalanced_slots_match_their_golden_file() {
         }
     }
     files::assert_unchanged("slots.txt", &text);
+}
+
+#[test]
+fn evenly_retargeted_slots_match_their_golden_file() {
+    let mut text = String::new();
+    for (copies, apart) in [(1, None), (2, None), (3, None), (3, Some(0))] {
+        writeln!(text, "{copies} replicas, apart at {apart:?}").unwrap();
+        let mut slots = Slots::new(SlotSpec { count: 50, copies, apart, ..SlotSpec::default() }).unwrap();
+        for range in [0..4, 0..5, 0..8, 2..8] {
+            let list = Nodes::of(nodes()[range.clone()].to_vec()).unwrap();
+            slots = slots.retargeted_evenly(&list).unwrap();
+            writeln!(text, "  nodes {range:?}: {}", replicas_of_slots(&slots)).unwrap();
+        }
+    }
+    files::assert_unchanged("slots_evenly.txt", &text);
 }
 
 /// Adds the nodes with allocated tokens, and lists these tokens and the resulting preferences.

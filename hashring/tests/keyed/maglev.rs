@@ -53,6 +53,10 @@ fn a_table_has_a_prime_number_of_slots() {
         let error = MaglevSizeError::NotPrime { slots, divisor };
         assert_eq!(MaglevSize::new(slots), Err(error), "{slots} slots");
     }
+    for (slots, reason) in [(0, "0 is below 2"), (1, "1 is below 2"), (9, "9 is divisible by 3")] {
+        let message = MaglevSize::new(slots).expect_err("not a prime").to_string();
+        assert!(message.ends_with(reason), "{message}");
+    }
 
     for slots in [67_108_879, u32::MAX] {
         assert_eq!(MaglevSize::new(slots), Err(MaglevSizeError::TooLarge { slots }), "{slots}");

@@ -211,14 +211,7 @@ fn shares_are_within_one_slot() {
     }
 }
 
-fn check_shares(table: &Slots, weights: &[u32], zones: &[&str]) {
-    let domains: std::collections::BTreeSet<_> = zones.iter().collect();
-    let domains = if table.spec().apart.is_some() { domains.len() } else { weights.len() };
-    let copies = domains.min(table.spec().copies as usize);
-    let missing =
-        u64::from(table.count()) * u64::from(table.spec().copies - u32::try_from(copies).unwrap_or(0));
-    assert_eq!(table.shortfall(), missing);
-
+fn assert_apart(table: &Slots) {
     for slot in 0..table.count() {
         let own = table.replicas(slot);
         let zone = |node: &quorate_hashring::NodeIx| table.nodes().get(*node).and_then(|node| node.domain(0));
@@ -227,6 +220,17 @@ fn check_shares(table: &Slots, weights: &[u32], zones: &[&str]) {
         seen.dedup();
         assert!(table.spec().apart.is_none() || seen.len() == own.len(), "slot {slot} is twice in one zone");
     }
+}
+
+fn check_shares(table: &Slots, weights: &[u32], zones: &[&str]) {
+    let domains: std::collections::BTreeSet<_> = zones.iter().collect();
+    let domains = if table.spec().apart.is_some() { domains.len() } else { weights.len() };
+    let copies = domains.min(table.spec().copies as usize);
+    let missing =
+        u64::from(table.count()) * u64::from(table.spec().copies - u32::try_from(copies).unwrap_or(0));
+    assert_eq!(table.shortfall(), missing);
+
+    assert_apart(table);
 
     let loads = loads(table);
     if table.spec().apart.is_none() {
@@ -338,6 +342,43 @@ pub(crate) fn nodes_own_their_share() {
         let is_even = weights.iter().max() <= weights.iter().min().map(|least| least * 3).as_ref();
         let is_fair = are_fair(&owned, &weights, 128);
         assert!(is_fair || !is_even, "{owned:?} for weights {weights:?} with {copies} replicas");
+    }
+}
+
+/// The other tests compare `retargeted` with the best tables.
+#[test]
+pub(crate) fn an_even_choice_of_slots_changes_neither_shares_nor_the_number_of_moves() {
+    let mut rng = Rng::new(4);
+    for _ in 0..depth::scaled(3_000).max(150) {
+        let (weights, zones) = world(&mut rng);
+        let all = nodes(&weights, &zones);
+        let copies = 1 + u32::try_from(rng.below(4)).unwrap();
+        let apart = (rng.below(2) == 0).then_some(0);
+
+        let mut some = || all.iter().filter(|_| rng.below(3) > 0).cloned().collect::<Vec<_>>();
+        let mut old = table(spec(48, copies, apart), some());
+        let list = Nodes::of(some()).unwrap();
+        if !old.nodes().is_empty() {
+            for slot in 0..u32::try_from(rng.below(3)).unwrap() {
+                old.pin(old.epoch(), slot).unwrap();
+            }
+        }
+
+        let plain = old.retargeted(&list);
+        let even = old.retargeted_evenly(&list);
+        assert_eq!(even.as_ref().err(), plain.as_ref().err());
+        let (Ok(plain), Ok(even)) = (plain, even) else { continue };
+
+        let before = replicas(&old);
+        assert_eq!(loads(&even), loads(&plain), "{before:?}");
+        assert_eq!(moved(&before, &replicas(&even)), moved(&before, &replicas(&plain)), "{before:?}");
+        for slot in even.pinned() {
+            assert_eq!(even.replicas(slot), old.replicas(slot), "pinned slot {slot} has moved");
+        }
+        assert_apart(&even);
+
+        let again = even.retargeted_evenly(&list).unwrap();
+        assert_eq!(replicas(&again), replicas(&even), "the same list changes something");
     }
 }
 
