@@ -74,11 +74,13 @@ fn bad_arguments_are_errors() {
     let socket = UdpSocket::bind("127.0.0.1:0").unwrap();
     let taken = socket.local_addr().unwrap().to_string();
     let too_many = [&["1", "127.0.0.1:0"][..], &[taken.as_str(); 33]].concat();
-    let cases: [&[&str]; 7] = [
+    let cases: [&[&str]; 9] = [
         &[],
         &["one", "127.0.0.1:0"],
         &["18446744073709551615", "127.0.0.1:0"],
         &["1", "7000"],
+        &["1", "0.0.0.0:0"],
+        &["1", "[::]:0"],
         &["1", &taken],
         &["1", "127.0.0.1:0", "7000"],
         &too_many,

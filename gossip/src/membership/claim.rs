@@ -65,7 +65,7 @@ impl Claim {
         (self.version, self.status) > (version, status)
     }
 
-    /// The encoded size in bytes, if integers are encoded as varints.
+    /// The encoded size in bytes, if the encoding is `postcard`.
     pub fn bytes(&self) -> usize {
         let numbers = [self.node.0, self.version.number, self.version.life.into(), self.by.0, self.keys];
         1 + numbers.into_iter().map(varint).sum::<usize>() + sized(&self.address)
