@@ -79,6 +79,12 @@ fn keys_on_standard_input_are_the_same_in_each_encoding() {
         stderr(&with_input(&place, &keys)),
         "warning: line 2 is the key \"b \": white space is part of a key\n"
     );
+
+    fs::write(&keys, "\"a\"\n\"b\"\n").unwrap();
+    assert_eq!(
+        stderr(&with_input(&place, &keys)),
+        "warning: line 1 is the key \"\\\"a\\\"\": quotes are part of a key\n"
+    );
 }
 
 #[test]
