@@ -47,13 +47,20 @@ pub(crate) fn the_preferred_leader_of_a_shard_stops_winning_elections_in_a_crash
     assert_eq!(cluster.shards_led_by(1) + cluster.shards_led_by(2), 24);
 }
 
+/// The node that will be the preferred leader of the second shard of five nodes.
+fn preferred_leader_after_a_split() -> u64 {
+    let mut cluster = Cluster::new(5, Layout::Ranges);
+    cluster.call(1, Command::split::<Bank>(&100)).unwrap();
+    cluster.run_millis(10_000);
+    cluster.status(1).parts[1].nodes[0]
+}
+
 #[test]
 pub(crate) fn a_new_shard_is_found_although_its_preferred_leader_does_not_know_it() {
     let mut cluster = Cluster::new(5, Layout::Ranges);
-    let nodes = cluster.status(1).parts.remove(0).nodes;
     // As with a hung disk, the node sends heartbeats, but its table of shards stays old. Group 0 is the
     // directory, which replicates that table.
-    let lagging = nodes[0];
+    let lagging = preferred_leader_after_a_split();
     let healthy = (1..=5).find(|node| *node != lagging).unwrap();
     cluster.lab.lose(move |_, to, message| to.0 == lagging && format!("{message:?}").contains("group: 0,"));
     cluster.run_millis(5_000);

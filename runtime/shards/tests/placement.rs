@@ -99,6 +99,20 @@ fn a_new_node_gets_its_share_with_the_fewest_moves_few_at_a_time() {
 }
 
 #[test]
+fn nodes_that_join_one_after_another_get_mostly_different_shards() {
+    let mut cluster = Cluster::new(7, Layout::Hash(48));
+    for id in [8, 9] {
+        cluster.add(1, id);
+        cluster.settle(1);
+    }
+
+    // Each node has 16 shards. In a random placement, two nodes share 4.
+    let shards = cluster.status(1).parts;
+    let shared = shards.iter().filter(|shard| shard.nodes.contains(&8) && shard.nodes.contains(&9)).count();
+    assert!(shared <= 7, "the new nodes share {shared} shards");
+}
+
+#[test]
 fn each_node_can_be_replaced_and_stopped_immediately() {
     for nodes in [1, 3] {
         let mut cluster = Cluster::new(nodes, Layout::Hash(8));

@@ -117,7 +117,8 @@ pub(crate) fn a_leader_with_an_old_table_does_not_resume_an_abandoned_move() {
     // Nodes 2 and 6 miss that the moves to 6 are given up. Then 2 leads again.
     cluster.lab.lose(|from, to, _| matches!((from.0, to.0), (2 | 6, _) | (_, 2 | 6)));
     cluster.call(1, Command::remove(NodeId(6))).unwrap();
-    cluster.settle(1);
+    cluster.run_millis(10_000); // a move to node 2 cannot complete
+    assert!(cluster.status(1).parts.iter().all(|shard| !shard.nodes.contains(&6)));
     cluster.lab.lose(|_, to, message| matches!(to.0, 2 | 6) && mentions(message, DIRECTORY_GROUP));
     cluster.run_millis(10_000);
     cluster.lab.lose(|_, _, _| false);

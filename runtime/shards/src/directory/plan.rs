@@ -23,7 +23,7 @@ impl Table {
         }
 
         let current = self.as_slots()?;
-        let rebalanced = current.retargeted(&ring_nodes(self.nodes_in(Stage::Active))?).ok()?;
+        let rebalanced = current.retargeted_evenly(&ring_nodes(self.nodes_in(Stage::Active))?).ok()?;
         let mut moves = BTreeMap::new();
         for ((id, placement), target) in self.parts.iter().zip(placements(&rebalanced)) {
             if !placement.nodes().eq(target.iter().copied()) {
