@@ -236,7 +236,11 @@ pub fn a_compacted_log_without_a_snapshot_opens_as_each_release_wrote_it() {
             assert_eq!(image.base, imported().base, "{name}");
             assert_eq!(image.entries, imported().entries, "{name}");
             for configured in [&[1, 2, 3][..], &[1], &[1, 2, 9], &[1, 4, 5, 9], &[1, 2, 3, 4, 5]] {
-                assert_eq!(recovered_voters(&image, configured), voters(&[1, 2, 3]), "{name}, {configured:?}");
+                assert_eq!(
+                    recovered_voters(&image, configured),
+                    voters(&[1, 2, 3]),
+                    "{name}, {configured:?}"
+                );
             }
 
             let without_state = Log::recover(config.clone(), image, 1, Time::ZERO);
