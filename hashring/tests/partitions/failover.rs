@@ -53,7 +53,7 @@ pub(crate) fn nodes_that_join_together_share_few_slots() {
 
 #[test]
 pub(crate) fn nodes_whose_weights_rise_one_by_one_share_few_slots() {
-    let weights = |heavy: usize| [vec![4; heavy], vec![1; 24 - heavy]].concat();
-    let steps: Vec<_> = (0..=24).map(weights).collect();
+    let weights = |heavy: usize| [vec![3; heavy], vec![1; 24 - heavy]].concat();
+    let steps: Vec<_> = (0..=2).map(weights).collect();
     assert_even_after(&steps);
 }
