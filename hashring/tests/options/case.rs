@@ -15,7 +15,6 @@ pub(crate) const REPLICAS: usize = 3;
 
 /// What the documentation of a table promises.
 #[derive(Clone, Copy)]
-#[expect(clippy::struct_excessive_bools, reason = "each is a promise of its own")]
 pub(crate) struct Promises {
     /// How many random arcs make up the share of a node of weight 1; infinite if shares are exact.
     pub(crate) arcs: f64,

@@ -32,7 +32,7 @@ fn check<K: Ord + Value>(key: fn(i64) -> K) {
             let after = set(new.locate(&key).value);
             match plan.changes().iter().find(|change| change.region().as_range().contains(&key)) {
                 Some(change) => {
-                    assert_eq!([set(change.old()), set(change.new())], [before, after], "{key:?}")
+                    assert_eq!([set(change.old()), set(change.new())], [before, after], "{key:?}");
                 }
                 None => assert_eq!(before, after, "{key:?}"),
             }

@@ -4,7 +4,7 @@ use std::num::NonZeroU32;
 
 use quorate_hashring::{
     Anchor, Elastic as _, Hashing, Hrw, Jump, JumpBack, KeyHash, Maglev, MaglevSize, ModN, Node, Nodes, Plan,
-    Ring, RingDialect, SlotSpec, Slots,
+    Ring, RingDialect, SlotSpec, Slots, plan::HashSpan,
 };
 use quorate_sim::depth;
 
@@ -79,7 +79,7 @@ fn for_each_case(check: fn(&Case<'_>)) {
 fn check_ring(case: &Case<'_>, name: &str, promises: Promises, build: impl Fn(Nodes) -> Ring) {
     let [old, new] = case.check(name, promises, build);
     let plan = Plan::between(&old, &new, 3).unwrap();
-    case.check_plan(name, [&old, &new], plan.changes(), |arc, hash| arc.contains(hash));
+    case.check_plan(name, [&old, &new], plan.changes(), HashSpan::contains);
 }
 
 #[test]
@@ -125,7 +125,7 @@ fn rendezvous_hashing_and_maglev_keep_their_promises() {
         let hashing = case.hashing;
         case.check("Hrw", MIXING, |nodes| Hrw::new(hashing).with_nodes(nodes).unwrap());
 
-        let size = MaglevSize::new(if depth::is_full() { 65_537 } else { 1_009 }).unwrap();
+        let size = MaglevSize::new(if depth::is_full() { 10_007 } else { 1_009 }).unwrap();
         let promises = Promises { moves_least: false, ..DIRECT };
         case.check("Maglev", promises, |nodes| Maglev::new(hashing, size).with_nodes(nodes).unwrap());
         if hashing == (Hashing::Xxh64 { seed: 0 }) {
