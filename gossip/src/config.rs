@@ -55,7 +55,7 @@ pub struct Config {
     /// The maximum size of an encoded message in bytes. The lowest allowed value is 1,100, which fits into a
     /// QUIC datagram. Leave space for the headers of UDP and of the driver. Default: 1,350.
     ///
-    /// The limit holds only for `postcard`. Messages are larger in bincode 2 and `rmp-serde`, and several times as
+    /// The limit holds only for `postcard`. Messages are larger in bincode 2 and MessagePack, and several times as
     /// large in formats with field names, such as JSON.
     ///
     /// The size of a broadcast is checked at its origin. A member with a longer id or address may exceed the
