@@ -258,6 +258,32 @@ pub fn recorded_initial_voters_are_never_treated_as_contacts() {
     }
 }
 
+/// The node's own snapshot ends at an entry of node 9, which none of these lists explains.
+#[test]
+pub fn a_snapshot_of_imported_entries_keeps_its_voters() {
+    let last = LogId { index: Index(6), ..imported().base };
+    for (chunks, configured) in
+        [(0, &[1][..]), (0, &[1, 4, 5]), (0, &[1, 2, 3, 4, 5]), (1, &[1]), (1, &[1, 4, 5])]
+    {
+        let own = Snapshot::new(last, snapshot(last).epoch, vec!["state".into(); chunks]);
+        let image = Image { snapshot: Some(own), ..imported() };
+        let config = Config { applied: last.index, ..Config::new(id(1), voters(configured)) };
+
+        let log = Log::recover(config, image, 1, Time::ZERO).expect("a valid image");
+        assert_eq!(*log.voters(), voters(&[1, 2, 3]), "{chunks} chunks, {configured:?}");
+    }
+}
+
+/// Node 2 has written the last entry, and the second list no longer has it.
+#[test]
+pub fn stored_contacts_are_not_the_voters_of_a_snapshot_with_chunks() {
+    for configured in [&[1, 2, 3][..], &[1, 3, 4, 5, 6]] {
+        let epoch = Epoch { since: Index::ZERO, voters: Arc::new(voters(&[1, 3, 4])) };
+        let image = compacted(Some(Snapshot::new(at(5), epoch, vec!["state".into()])));
+        assert_eq!(recovered_voters(&image, configured), voters(configured));
+    }
+}
+
 #[test]
 pub fn the_contacts_in_a_checkpoint_do_not_exclude_a_node_that_has_voted() {
     let as_joining = Config { joins: true, ..Config::new(id(1), voters(&[2])) };
