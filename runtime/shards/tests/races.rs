@@ -124,6 +124,9 @@ pub(crate) fn a_leader_with_an_old_table_does_not_resume_an_abandoned_move() {
     cluster.lab.lose(|_, _, _| false);
     cluster.lab.crash(NodeId(6));
     cluster.run_millis(5_000);
+    cluster.settle(1);
+    assert_eq!(cluster.status(1).nodes, [1, 2, 3, 4, 5]);
+
     cluster.lab.crash(NodeId(2));
     assert!((0..60).all(|account| cluster.write(1, account, 1) == Ok(1)));
 }
