@@ -6,8 +6,10 @@
     reason = "clients of their own threads, against real processes"
 )]
 
+mod export;
 mod load;
 mod replies;
+mod stale_reads;
 
 use std::fs;
 

@@ -2,6 +2,7 @@
 //! command makes a history non-linearizable.
 
 use std::{
+    mem,
     sync::{
         Mutex,
         atomic::{AtomicBool, AtomicU32, AtomicUsize, Ordering},
@@ -11,12 +12,15 @@ use std::{
 };
 
 use quorate_consistency::{
-    HistoryBuilder, check,
+    HistoryBuilder, Verdict, check,
     spec::{CasOp, CasRegister, CasRet, Counter, CounterOp, CounterRet},
 };
 use quorate_sim::depth::is_full;
 
-use super::assert_kept;
+use super::{
+    assert_kept,
+    export::{counter_command, export, register_command},
+};
 use crate::common::{Client, Nodes, eventually};
 
 /// After this time without a reply, a client records the outcome as unknown.
@@ -46,8 +50,8 @@ struct Acknowledged {
     key: String,
 }
 
-/// Runs `faults` while each node has a client. Then checks the histories and the acknowledged keys.
-pub(super) fn check_under_load(nodes: &mut Nodes, faults: impl FnOnce(&mut Nodes, &Load)) {
+/// Runs `faults` while each node has a client.
+pub(super) fn record_under_load(nodes: &mut Nodes, faults: impl FnOnce(&mut Nodes, &Load)) -> Load {
     let load = Load::default();
     thread::scope(|scope| {
         let _stop_guard = StopGuard(&load);
@@ -58,10 +62,16 @@ pub(super) fn check_under_load(nodes: &mut Nodes, faults: impl FnOnce(&mut Nodes
 
         faults(nodes, &load);
     });
+    load
+}
 
-    let verdict = check(&Counter { initial: 0 }, &load.counter.into_inner().unwrap().finish());
+/// Runs `faults` while each node has a client. Then checks the histories and the acknowledged keys.
+pub(super) fn check_under_load(nodes: &mut Nodes, faults: impl FnOnce(&mut Nodes, &Load)) {
+    let load = record_under_load(nodes, faults);
+
+    let verdict = load.check_counter();
     assert!(verdict.is_ok(), "the counter: {verdict:?}");
-    let verdict = check(&CasRegister { initial: 0 }, &load.register.into_inner().unwrap().finish());
+    let verdict = load.check_register();
     assert!(verdict.is_ok(), "the register: {verdict:?}");
     let impossible = load.impossible.into_inner().unwrap();
     assert!(impossible.is_empty(), "{impossible:?}");
@@ -73,6 +83,22 @@ pub(super) fn check_under_load(nodes: &mut Nodes, faults: impl FnOnce(&mut Nodes
 }
 
 impl Load {
+    /// Ends the history of the counter, and checks it.
+    pub(super) fn check_counter(&self) -> Verdict<(), i64> {
+        let history = mem::take(&mut *self.counter.lock().unwrap()).finish();
+        let verdict = check(&Counter { initial: 0 }, &history);
+        export("counter", &history, verdict.is_ok(), counter_command);
+        verdict
+    }
+
+    /// Ends the history of the register, and checks it.
+    pub(super) fn check_register(&self) -> Verdict<(), i64> {
+        let history = mem::take(&mut *self.register.lock().unwrap()).finish();
+        let verdict = check(&CasRegister { initial: 0 }, &history);
+        export("register", &history, verdict.is_ok(), register_command);
+        verdict
+    }
+
     /// Waits until the clients of any nodes have completed some more rounds.
     pub(super) fn wait_for_more_writes(&self) {
         self.wait_for_rounds(10, |_| true);
@@ -102,6 +128,13 @@ impl Load {
     /// Runs one round on this connection to the node at this port.
     pub(super) fn visit(&self, client: Client, port: u16) {
         self.connection(client, port).round();
+    }
+
+    /// Reads the counter and the register on this connection. Returns `None` unless both reads have succeeded.
+    pub(super) fn read(&self, client: Client, port: u16) -> Option<()> {
+        let mut connection = self.connection(client, port);
+        connection.read_counter()?;
+        connection.read_register()
     }
 
     fn connection(&self, client: Client, port: u16) -> Connection<'_> {
@@ -142,12 +175,12 @@ impl Connection<'_> {
 
         let count = |reply: &str| number(reply).map(CounterRet::Value);
         self.call(counter, CounterOp::Add(1), &["INCR", "counter"], count)?;
-        self.call(counter, CounterOp::Read, &["GET", "counter"], count)?;
+        self.read_counter()?;
 
         let value = new_value();
         let written = |reply: &str| (reply == "OK").then_some(CasRet::Written);
         self.call(register, CasOp::Write(value), &["SET", "register", &value.to_string()], written)?;
-        self.call(register, CasOp::Read, &["GET", "register"], |reply| number(reply).map(CasRet::Value))?;
+        self.read_register()?;
 
         // This fails if another client has written meanwhile.
         let to = new_value();
@@ -163,6 +196,16 @@ impl Connection<'_> {
             acknowledged.lock().unwrap().push(Acknowledged { port: self.port, key });
         }
         Some(())
+    }
+
+    fn read_counter(&mut self) -> Option<()> {
+        let parse = |reply: &str| number(reply).map(CounterRet::Value);
+        self.call(&self.load.counter, CounterOp::Read, &["GET", "counter"], parse)
+    }
+
+    fn read_register(&mut self) -> Option<()> {
+        let parse = |reply: &str| number(reply).map(CasRet::Value);
+        self.call(&self.load.register, CasOp::Read, &["GET", "register"], parse)
     }
 
     /// Sends a command, and records it in a history. Returns `None` unless it has succeeded.
