@@ -28,6 +28,8 @@ pub struct Report {
     pub is_complete: bool,
     /// The properties that do not hold.
     pub failures: Vec<Failure>,
+    /// The coverage marks that some state has reached.
+    pub reached: Vec<&'static str>,
     /// The coverage marks that no state has reached.
     pub unreached: Vec<&'static str>,
 }
@@ -105,19 +107,21 @@ fn builder<A: App>(cluster: Cluster<A>, steps: usize) -> CheckerBuilder<Cluster<
 fn report<A: App>(checker: &impl Checker<Cluster<A>>) -> Report {
     let mut discoveries = checker.discoveries();
     let mut failures = Vec::new();
+    let mut reached = Vec::new();
     let mut unreached = Vec::new();
 
     for property in checker.model().properties() {
         let is_mark = property.expectation == Expectation::Sometimes;
         match discoveries.remove(property.name) {
-            Some(path) if !is_mark => {
+            Some(_) if is_mark => reached.push(property.name),
+            Some(path) => {
                 let actions = path.into_actions().iter().map(|action| format!("{action:?}")).collect();
                 failures.push(Failure { property: property.name, actions });
             }
             None if is_mark => unreached.push(property.name),
-            _ => {}
+            None => {}
         }
     }
 
-    Report { states: checker.unique_state_count(), is_complete: false, failures, unreached }
+    Report { states: checker.unique_state_count(), is_complete: false, failures, reached, unreached }
 }

@@ -9,21 +9,25 @@ const SEARCH_STEPS_MAX: usize = 2_000_000;
 /// The quick tier only begins each search.
 const QUICK_SEARCH_STEPS: usize = 300;
 
-/// Asserts that the properties hold in every state within the budget.
+/// Asserts that the properties hold in every state within the budget, and that some state reaches the coverage
+/// `mark`. Without that, a search would pass even if no command ever completed.
 #[track_caller]
-pub(crate) fn search<A: App>(app: A, scope: Scope, budget: Budget) {
-    let states = search_from(|_| {}, app, scope, budget);
-    assert!(!depth::is_full() || states > 1_000, "the search has only {states} states");
+pub(crate) fn search<A: App>(app: A, scope: Scope, budget: Budget, mark: &str) {
+    let Report { states, reached, .. } = search_from(|_| {}, app, scope, budget);
+    if depth::is_full() {
+        assert!(states > 1_000, "the search has only {states} states");
+        assert!(reached.contains(&mark), "the search has not reached the mark `{mark}`");
+    }
 }
 
-/// Like [`search`], from a prepared state. Returns the number of states.
+/// Asserts that the properties hold in every state within the budget, from a prepared state.
 #[track_caller]
 pub(crate) fn search_from<A: App>(
     prepare: fn(&mut Script<'_, A>),
     app: A,
     scope: Scope,
     budget: Budget,
-) -> usize {
+) -> Report {
     let steps_max = if depth::is_full() { SEARCH_STEPS_MAX } else { QUICK_SEARCH_STEPS };
     let report =
         Check::new(app, budget).before_action(crate::inherit_mutant()).search(scope, steps_max, prepare);
@@ -31,7 +35,7 @@ pub(crate) fn search_from<A: App>(
 
     assert_holds(&report);
     assert!(!depth::is_full() || report.is_complete, "the search has reached its limit");
-    report.states
+    report
 }
 
 /// Asserts that the properties hold in random walks, and that those reach all marks but the `unreachable` ones.

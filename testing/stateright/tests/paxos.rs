@@ -112,6 +112,9 @@ impl App for OnPaxos {
             Property::always("linearizable", |_, world: &State| world.app.logs.history.is_linearizable()),
             Property::always("agreement", |_, world: &State| world.app.logs.agrees),
             Property::sometimes("a read sees a write", |_, world: &State| world.app.logs.has_read_a_write),
+            Property::sometimes("two nodes lead", |_, world: &State| {
+                world.nodes().iter().filter(|node| node.role() == Role::Leader).count() > 1
+            }),
             Property::sometimes("a snapshot is restored", |_, world: &State| world.app.logs.has_restored),
         ]
     }

@@ -10,51 +10,62 @@ use crate::{
 
 const WRITE: Budget = Budget { writes: 1, ..Budget::NONE };
 const WRITE_AND_READ: Budget = Budget { reads: 1, ..WRITE };
+const WITH_A_CRASH: Budget = Budget { crashes: 1, ..WRITE_AND_READ };
+
+// The coverage marks that the searches must reach.
+const READ: &str = "a read sees a write";
+const SWAP: &str = "a swap succeeds";
+const COMMIT: &str = "a commit";
 
 #[test]
 pub(crate) fn raft_is_linearizable() {
-    search(OnRaft::new(3, 3, &[]), Scope::PLAIN, WRITE_AND_READ);
-    search(OnRaft::new(2, 2, &[]), Scope::SLOW_DISK, Budget { crashes: 1, ..WRITE_AND_READ });
-    search(OnRaft::new(2, 2, &[Chore::Elect]), Scope::PLAIN, Budget { chores: 1, ..WRITE });
+    search(OnRaft::new(3, 3, &[]), Scope::PLAIN, WRITE_AND_READ, READ);
+    search(OnRaft::new(2, 2, &[]), Scope::SLOW_DISK, WITH_A_CRASH, READ);
+    search(
+        OnRaft::new(2, 2, &[Chore::Elect]),
+        Scope::PLAIN,
+        Budget { chores: 1, ..WRITE },
+        "a second leader",
+    );
 }
 
 #[test]
 fn large_searches_of_raft() {
-    search(OnRaft::new(3, 3, &[]), Scope::PLAIN, Budget { crashes: 1, ..WRITE_AND_READ });
+    search(OnRaft::new(3, 3, &[]), Scope::PLAIN, WITH_A_CRASH, READ);
 }
 
 #[test]
 pub(crate) fn the_paxos_log_is_linearizable() {
-    search(OnPaxos::new(3, 3, &[]), Scope::PLAIN, WRITE_AND_READ);
-    search(OnPaxos::new(2, 2, &[]), Scope::SLOW_DISK, Budget { crashes: 1, ..WRITE_AND_READ });
+    search(OnPaxos::new(3, 3, &[]), Scope::PLAIN, WRITE_AND_READ, READ);
+    search(OnPaxos::new(2, 2, &[]), Scope::SLOW_DISK, WITH_A_CRASH, READ);
 }
 
 #[test]
 fn large_searches_of_the_paxos_log() {
-    search(OnPaxos::new(3, 3, &[]), Scope::PLAIN, Budget { crashes: 1, ..WRITE_AND_READ });
+    search(OnPaxos::new(3, 3, &[]), Scope::PLAIN, WITH_A_CRASH, READ);
 }
 
 #[test]
 pub(crate) fn the_registers_are_linearizable() {
-    search(Swaps::plain(2), Scope::PLAIN, Budget { reads: 2, crashes: 1, ..WRITE });
-    search(Swaps::plain(2), Scope::DUPLICATES, Budget { writes: 2, crashes: 1, ..WRITE });
+    search(Swaps::plain(2), Scope::PLAIN, Budget { reads: 2, crashes: 1, ..WRITE }, SWAP);
+    search(Swaps::plain(2), Scope::DUPLICATES, Budget { writes: 2, crashes: 1, ..WRITE }, SWAP);
 }
 
 #[test]
 fn large_searches_of_the_registers() {
-    search(Swaps::plain(2), Scope::SLOW_DISK, Budget { writes: 2, crashes: 1, ..WRITE_AND_READ });
-    search(Swaps::plain(3), Scope::SLOW_DISK, Budget { crashes: 1, ..WRITE });
+    search(Swaps::plain(2), Scope::SLOW_DISK, Budget { writes: 2, ..WITH_A_CRASH }, SWAP);
+    search(Swaps::plain(3), Scope::SLOW_DISK, Budget { crashes: 1, ..WRITE }, SWAP);
 }
 
 #[test]
 pub(crate) fn the_store_is_linearizable() {
-    search(Sessions::new(2, Majority, Majority), Scope::SLOW_DISK, Budget { crashes: 1, ..WRITE_AND_READ });
-    search(Sessions::new(2, One, All), Scope::PLAIN, Budget { reads: 2, ..WRITE });
+    search(Sessions::new(2, Majority, Majority), Scope::SLOW_DISK, WITH_A_CRASH, READ);
+    search(Sessions::new(2, One, All), Scope::PLAIN, Budget { reads: 2, ..WRITE }, READ);
 }
 
 #[test]
 fn large_searches_of_the_store() {
-    search(Sessions::new(3, Majority, Majority), Scope::PLAIN, WRITE_AND_READ);
+    search(Sessions::new(3, Majority, Majority), Scope::PLAIN, WRITE_AND_READ, READ);
 }
 
 /// The store does not promise this, so it is the control: it shows that the tester can reject a history.
@@ -78,13 +89,13 @@ fn a_search_that_reaches_its_limit_is_not_complete() {
 #[test]
 pub(crate) fn two_phase_commit_is_atomic() {
     let faults = Budget { crashes: 2, timeouts: 3, ..WRITE };
-    search(Databases::plain(&[(0, "-ww")]), Scope::DUPLICATES, Budget { crashes: 1, ..WRITE });
-    search(Databases::plain(&[(0, "wr")]), Scope::DUPLICATES, faults);
-    search(Databases::plain(&[(0, "-w")]), Scope::DUPLICATES, faults);
+    search(Databases::plain(&[(0, "-ww")]), Scope::DUPLICATES, Budget { crashes: 1, ..WRITE }, COMMIT);
+    search(Databases::plain(&[(0, "wr")]), Scope::DUPLICATES, faults, COMMIT);
+    search(Databases::plain(&[(0, "-w")]), Scope::DUPLICATES, faults, COMMIT);
 }
 
 #[test]
 fn large_searches_of_two_phase_commit() {
     let scope = Scope { duplicating: true, ..Scope::PLAIN };
-    search(Databases::plain(&[(0, "-WW")]), scope, Budget { timeouts: 3, ..WRITE });
+    search(Databases::plain(&[(0, "-WW")]), scope, Budget { timeouts: 3, ..WRITE }, COMMIT);
 }
