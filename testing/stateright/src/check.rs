@@ -22,7 +22,7 @@ pub struct Check<A: App> {
 /// The result of a check.
 #[derive(Debug)]
 pub struct Report {
-    /// The distinct states of a search, or the steps of all walks.
+    /// The distinct states of a search, or the states of all walks.
     pub states: usize,
     /// Whether a search has visited every state. It stops at a failure, and at its limit.
     pub is_complete: bool,
@@ -77,10 +77,10 @@ impl<A: App> Check<A> {
         report
     }
 
-    /// Takes random walks of `length` steps each, until they have `steps` in all. Syncs and due work are steps of
-    /// their own. Walks also drop messages, pause nodes and take checkpoints. At the end of each, the faults stop,
-    /// the cluster must settle, and each node gets a read.
-    pub fn walk(self, length: u32, steps: usize, seed: u64) -> Report {
+    /// Takes this many random `walks`, of `length` steps each. Syncs and due work are steps of their own. Walks also
+    /// drop messages, pause nodes and take checkpoints. At the end of each, the faults stop, the cluster must
+    /// settle, and each node gets a read.
+    pub fn walk(self, length: u32, walks: u32, seed: u64) -> Report {
         let (mut cluster, mut started) =
             Cluster::start(self.app, Scope::WALK, Some(length), self.before_action);
         started.left = self.budget;
@@ -89,7 +89,9 @@ impl<A: App> Check<A> {
         assert!(cluster.settle(&mut settled), "the cluster does not start");
         cluster.initial = vec![settled, started];
 
-        report(&builder(cluster, steps).spawn_simulation(seed, Weighted).join())
+        // Stateright counts the initial state of each walk too.
+        let states = (length as usize + 1) * walks as usize;
+        report(&builder(cluster, states).spawn_simulation(seed, Weighted).join())
     }
 }
 

@@ -41,9 +41,9 @@ pub(crate) fn search_from<A: App>(
 /// Asserts that the properties hold in random walks, and that those reach all marks but the `unreachable` ones.
 #[track_caller]
 pub(crate) fn walk<A: App>(app: A, budget: Budget, length: u32, walks: u32, unreachable: &[&str]) {
-    let steps = (length * depth::scaled(walks)) as usize;
+    let walks = depth::scaled(walks);
     let seed = depth::seeds(1).start;
-    let report = Check::new(app, budget).before_action(crate::inherit_mutant()).walk(length, steps, seed);
+    let report = Check::new(app, budget).before_action(crate::inherit_mutant()).walk(length, walks, seed);
 
     assert_holds(&report);
     if depth::requires_coverage() {
