@@ -48,6 +48,7 @@ fn main() -> Result<(), Box<dyn Error>> {
 /// Returns the verdict on which both checkers agree.
 fn judge(path: &Path) -> Result<bool, Box<dyn Error>> {
     let history: History = serde_json::from_slice(&fs::read(path)?)?;
+    require_results(&history.calls)?;
     let operations = operations(&history.calls);
 
     let result = check_operations_timeout(&operations, TIMEOUT);
@@ -59,6 +60,22 @@ fn judge(path: &Path) -> Result<bool, Box<dyn Error>> {
     );
 
     Ok(confirm(history.is_linearizable, &result)?)
+}
+
+/// Rejects a history that would be linearizable only because it lacks results.
+fn require_results(calls: &[Call]) -> Result<(), &'static str> {
+    let mut has_read = false;
+    for call in calls.iter().filter(|call| call.returned.is_some()) {
+        if call.command.lacks_result() {
+            return Err("a call has returned, but its result is missing");
+        }
+        has_read |= matches!(call.command, Command::Read { .. });
+    }
+
+    if !has_read {
+        return Err("no read has returned");
+    }
+    Ok(())
 }
 
 fn operations(calls: &[Call]) -> Vec<Operation<Key>> {
@@ -99,6 +116,20 @@ fn confirm(is_linearizable: bool, result: &CheckResult) -> Result<bool, &'static
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_history_without_results_is_rejected() {
+        let call = |command, returned| Call { command, called: 0, returned };
+        let read = || call(Command::Read { value: Some(0) }, Some(1));
+        let swap = Command::Swap { from: 0, to: 1, swapped: None };
+
+        assert_eq!(require_results(&[read(), call(swap, None)]), Ok(()));
+
+        assert!(require_results(&[]).is_err());
+        assert!(require_results(&[call(Command::Write { value: 1 }, Some(1))]).is_err());
+        assert!(require_results(&[call(Command::Read { value: None }, Some(1))]).is_err());
+        assert!(require_results(&[read(), call(swap, Some(2))]).is_err());
+    }
 
     #[test]
     fn only_the_same_verdict_passes() {

@@ -32,6 +32,19 @@ pub(crate) enum Command {
     },
 }
 
+impl Command {
+    /// Whether the model accepts any result of this command. A write has no result that it could lack.
+    pub(crate) fn lacks_result(self) -> bool {
+        match self {
+            Self::Read { value } => value.is_none(),
+            Self::Write { .. } => false,
+            Self::Add { sum, .. } => sum.is_none(),
+            Self::Swap { swapped, .. } => swapped.is_none(),
+            Self::OpenIncrement { .. } => true,
+        }
+    }
+}
+
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) struct Key {
     value: i64,
