@@ -13,7 +13,7 @@ pub struct Budget {
     pub timeouts: u8,
     /// Restarts, which lose the unsynced records.
     pub crashes: u8,
-    /// Restarts with an empty disk.
+    /// Restarts with an empty disk. Each also loses the node's messages in flight.
     pub lost_disks: u8,
     /// Duplications of one message.
     pub duplicates: u8,
