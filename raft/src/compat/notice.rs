@@ -8,7 +8,7 @@
 //! `u64::MAX` as one of the first notices, and some of these start an election.
 //!
 //! Never add a field or a variant to [`Body`] instead, because older nodes must decode it. Handle the new notice
-//! in `on_notice` in `step.rs`. The Paxos log reserves the same range, in its `log/gap.rs`.
+//! in `on_notice` in `step.rs`. The Paxos log reserves the same range, in its `log/notice.rs`.
 
 use core::ops::RangeInclusive;
 
