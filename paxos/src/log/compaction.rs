@@ -16,12 +16,72 @@ use super::{
 };
 use crate::shared::snapshot::Writer;
 
+/// The snapshots that this node holds.
+#[derive(Clone, Debug)]
+pub(crate) struct Snapshots {
+    latest: Option<Snapshot>,
+    compaction: Option<Compaction>,
+    /// The last index of the latest snapshot that is on disk.
+    durable: Index,
+}
+
+impl Snapshots {
+    pub(crate) fn recovered(latest: Option<Snapshot>) -> Self {
+        let durable = latest.as_ref().map_or(Index::ZERO, |snapshot| snapshot.last.index);
+        Self { latest, compaction: None, durable }
+    }
+
+    /// The latest complete snapshot.
+    pub(crate) const fn latest(&self) -> Option<&Snapshot> {
+        self.latest.as_ref()
+    }
+
+    /// The last entry that the latest complete snapshot includes.
+    pub(crate) fn last(&self) -> LogId {
+        self.latest.as_ref().map_or(LogId::ZERO, |snapshot| snapshot.last)
+    }
+
+    /// This node's own snapshot, while it is being written.
+    pub(crate) const fn compaction(&self) -> Option<&Compaction> {
+        self.compaction.as_ref()
+    }
+
+    /// The record of a snapshot has been issued. It drops the chunks that an unfinished compaction has written.
+    pub(crate) fn replace(&mut self, snapshot: Snapshot) {
+        self.latest = Some(snapshot);
+        if let Some(compaction) = &mut self.compaction {
+            compaction.writer.restart();
+        }
+    }
+
+    /// Whether the snapshot up to `last`, or a later one, is on disk.
+    pub(crate) fn is_durable(&self, last: Index) -> bool {
+        last <= self.durable
+    }
+
+    pub(crate) const fn on_durable(&mut self, last: Index) {
+        self.durable = last;
+    }
+
+    pub(crate) fn check_with_idle_disk(&self) {
+        assert_eq!(self.durable, self.last().index, "the durable snapshot");
+        assert!(self.compaction.is_none(), "a compaction waits for an idle disk");
+    }
+}
+
 /// A snapshot that is being written. The log and the previous snapshot are kept until it is complete.
 #[derive(Clone, Debug, Hash)]
 pub(crate) struct Compaction {
     tag: Aside<Tag>,
     snapshot: Snapshot,
-    pub(crate) writer: Writer<Bytes, { Record::OVERHEAD_BYTES }>,
+    writer: Writer<Bytes, { Record::OVERHEAD_BYTES }>,
+}
+
+impl Compaction {
+    /// The chunks that have their records.
+    pub(crate) fn written(&self) -> &[Bytes] {
+        self.writer.written()
+    }
 }
 
 impl Log {
@@ -41,15 +101,15 @@ impl Log {
         let snapshot = Snapshot::new(last, self.epochs.at(upto).clone(), parts);
         self.complete_compaction(out);
         let writer = Writer::new(snapshot.parts.clone(), self.capacity.used(&self.slots));
-        self.compaction = Some(Compaction { tag: Aside::new(tag), snapshot, writer });
+        self.snapshots.compaction = Some(Compaction { tag: Aside::new(tag), snapshot, writer });
         self.write_batch(0, out);
         Ok(())
     }
 
     fn check_snapshot(&self, upto: Index, parts: &[Bytes]) -> Result<LogId, Refusal> {
         let out_of_range = Refusal::OutOfRange { upto, delivered: self.delivered };
-        let unfinished = self.compaction.as_ref().map(|compaction| &compaction.snapshot);
-        let latest = unfinished.or(self.snapshot.as_ref());
+        let unfinished = self.snapshots.compaction.as_ref().map(|compaction| &compaction.snapshot);
+        let latest = unfinished.or(self.snapshots.latest());
         let before = latest.map_or(Index::ZERO, |snapshot| snapshot.last.index);
         if upto <= before || upto > self.delivered || parts.is_empty() {
             return Err(out_of_range);
@@ -64,7 +124,7 @@ impl Log {
 
     /// A batch of the snapshot up to `last` is durable.
     pub(crate) fn continue_compaction(&mut self, last: Index, out: &mut OutboxOf<Self>) {
-        let Some(compaction) = &mut self.compaction else { return };
+        let Some(compaction) = &mut self.snapshots.compaction else { return };
         if compaction.snapshot.last.index == last {
             let chunks_min =
                 compaction.writer.pace(self.capacity.used(&self.slots), self.config.log_bytes_max);
@@ -78,7 +138,7 @@ impl Log {
     }
 
     fn write_batch(&mut self, chunks_min: usize, out: &mut OutboxOf<Self>) {
-        let Some(mut compaction) = self.compaction.take() else { return };
+        let Some(mut compaction) = self.snapshots.compaction.take() else { return };
         let last = compaction.snapshot.last;
         let mut batch = compaction.writer.next_batch(self.config.batch_bytes_max, chunks_min);
         // The last record of a batch has the ticket. In the last batch, that is the record of the snapshot.
@@ -88,7 +148,7 @@ impl Log {
             out.note(Record::Part { part, bytes });
         }
         if let Some((part, bytes)) = end {
-            self.compaction = Some(compaction);
+            self.snapshots.compaction = Some(compaction);
             self.persist(Record::Part { part, bytes }, Mark::Chunks(last.index), out);
             return;
         }

@@ -55,16 +55,16 @@ impl Log {
     pub(crate) fn on_election_timeout(&mut self, now: Time, out: &mut OutboxOf<Self>) {
         if matches!(self.state, State::Candidate(_)) && self.is_only_voter() {
             // It waits only for its disk, and a new ballot would wait longer.
-            self.randomize_election_timer(now);
+            self.election_timer.restart_randomized(now, &mut self.rng);
             self.retransmit_prepare(now, out);
             return;
         }
 
         self.leader = None;
-        self.randomize_election_timer(now);
+        self.election_timer.restart_randomized(now, &mut self.rng);
         self.reads.on_leader_change();
         self.flush_soon(now);
-        if self.own_slot.is_none() {
+        if !self.epochs.is_voter() {
             self.poll_voters(now, out);
             return;
         }
@@ -81,7 +81,7 @@ impl Log {
     /// A non-voter follows the log by polling random voters until one has new entries. The voters in its log
     /// may have been replaced and stopped, so it also polls those in its configuration.
     fn poll_voters(&mut self, now: Time, out: &mut OutboxOf<Self>) {
-        if let Some(source) = self.recent_source(now) {
+        if let Some(source) = self.download.recent_source(now, &self.config) {
             self.fetch(now, source, out);
             return;
         }
@@ -117,20 +117,20 @@ impl Log {
     /// Begins a ballot above all that this node has seen. *Prepare* is sent only after the node's own promise
     /// is on disk, so a node never uses a ballot twice.
     pub(crate) fn become_candidate(&mut self, now: Time, out: &mut OutboxOf<Self>) {
-        if self.seen.round == u64::MAX {
+        if self.ballots.seen().round == u64::MAX {
             return; // there is no higher round
         }
 
-        self.raise_ballot(self.seen.next(self.config.id), out);
+        self.raise_ballot(self.ballots.seen().next(self.config.id), out);
         self.leader = None;
         self.state = State::Candidate(Candidate::default());
-        self.randomize_election_timer(now);
+        self.election_timer.restart_randomized(now, &mut self.rng);
         self.heartbeat_at = now + self.config.heartbeat;
         self.emit_role(out);
     }
 
     pub(crate) fn on_own_promise(&mut self, now: Time, out: &mut OutboxOf<Self>) {
-        let counts = self.count_promise(self.config.id, self.vote, self.slots.last_sealed());
+        let counts = self.count_promise(self.config.id, self.ballots.vote(), self.slots.last_sealed());
         if counts {
             self.send_to_all(&Body::Prepare, out);
             self.adopt_highest_log(now, out);
@@ -196,7 +196,7 @@ impl Log {
         let State::Candidate(candidate) = &mut self.state else { return };
         candidate.fetched = candidate.fetched.max(Some(end));
         let is_all = candidate.highest.is_some_and(|highest| end >= highest.last);
-        self.reset_election_timer(now);
+        self.election_timer.restart(now);
 
         if is_all {
             self.become_leader(now, end, out);
@@ -237,8 +237,8 @@ impl Log {
         self.keep_responses();
         self.state = State::following(self.committed);
         self.leader = None;
-        self.contact_at = None;
-        self.randomize_election_timer(now);
+        self.contact.on_leader_lost();
+        self.election_timer.restart_randomized(now, &mut self.rng);
         self.reads.on_leader_change();
         if self.reads.len() > 0 {
             self.flush_soon(now); // their next query needs no leader
@@ -248,15 +248,9 @@ impl Log {
 
     /// Another node has promised a higher ballot, and so rejects this one: steps down.
     pub(crate) fn on_nudge(&mut self, now: Time, ballot: Ballot, out: &mut OutboxOf<Self>) {
-        if ballot > self.promised && matches!(self.state, State::Leader(_) | State::Candidate(_)) {
+        if ballot > self.ballots.promised() && matches!(self.state, State::Leader(_) | State::Candidate(_)) {
             self.become_follower(now, out);
         }
-    }
-
-    /// Restarts the election timer with a new random timeout, which makes competing candidates rare.
-    pub(crate) fn randomize_election_timer(&mut self, now: Time) {
-        self.randomized_timeout = self.rng.span(self.timeout_range.clone());
-        self.reset_election_timer(now);
     }
 
     /// Replaces the random election timeout with this one, and restarts the timer. For the lessons of
@@ -264,20 +258,14 @@ impl Log {
     #[cfg(feature = "_lessons")]
     #[doc(hidden)]
     pub fn fix_election_timeout(&mut self, now: Time, timeout: core::time::Duration) {
-        self.timeout_range = timeout..timeout;
-        self.randomize_election_timer(now);
-    }
-
-    #[inline]
-    pub(crate) fn reset_election_timer(&mut self, now: Time) {
-        self.election_at = now + self.randomized_timeout;
+        self.election_timer.fix(timeout);
+        self.election_timer.restart_randomized(now, &mut self.rng);
     }
 
     /// Whether this node is the leader, or has received bytes from the leader within the minimum election
     /// timeout.
     pub(crate) fn has_live_leader(&self, now: Time) -> bool {
-        let recent = |at: Time| now.since(at.max(self.partial_contact_at)) < self.config.election_timeout;
-        matches!(self.state, State::Leader(_))
-            || (self.leader.is_some() && self.contact_at.is_some_and(recent))
+        let is_recent = self.contact.is_within(now, self.config.election_timeout);
+        matches!(self.state, State::Leader(_)) || (self.leader.is_some() && is_recent)
     }
 }

@@ -2,7 +2,7 @@
 
 use alloc::{sync::Arc, vec::Vec};
 
-use quorate_machine::{OutboxOf, Time};
+use quorate_machine::{Aside, NodeId, OutboxOf, Time};
 use quorate_quorum::Voters;
 
 use super::{
@@ -11,7 +11,7 @@ use super::{
     event::Event,
     id::Index,
     message::Body,
-    state::{Log, State},
+    state::{Log, Slots, State},
 };
 
 /// A configuration: the voters that decide the entries after `since`, up to and including the entry that sets
@@ -33,17 +33,58 @@ pub(crate) struct Epochs {
     /// Ascending, never empty.
     list: Vec<Epoch>,
     current: Epoch,
-    /// Where the next epoch begins; [`Index::END`] if none is proposed.
-    pub(super) next: Index,
+    next: Index,
+    /// The epoch that this node will be in after a crash, or a later one.
+    durable: Index,
+    own_slot: Aside<Option<usize>>,
 }
 
 impl Epochs {
-    pub(crate) fn new(first: Epoch) -> Self {
-        Self { current: first.clone(), next: Index::END, list: alloc::vec![first] }
+    /// The epochs of node `id`, whose log is committed up to `committed`, and begins in the epoch `first`.
+    pub(crate) fn recovered(id: NodeId, first: Epoch, slots: &Slots, committed: Index) -> Self {
+        let mut epochs = Self {
+            list: alloc::vec![first.clone()],
+            current: first,
+            next: Index::END,
+            durable: Index::ZERO,
+            own_slot: Aside::new(None),
+        };
+
+        epochs.extend(slots.base().index.next(), slots.entries());
+        epochs.advance(id, committed);
+        epochs.durable = epochs.current.since;
+        epochs
     }
 
     pub(crate) const fn current(&self) -> &Epoch {
         &self.current
+    }
+
+    /// This node's position among the current voters, if it is one of them.
+    #[inline]
+    pub(crate) fn own_slot(&self) -> Option<usize> {
+        *self.own_slot
+    }
+
+    /// Whether this node is one of the current voters.
+    #[inline]
+    pub(crate) fn is_voter(&self) -> bool {
+        self.own_slot.is_some()
+    }
+
+    /// Where the next epoch begins; [`Index::END`] if none is proposed.
+    pub(crate) const fn next(&self) -> Index {
+        self.next
+    }
+
+    /// Whether this node will still be in the current epoch after a crash.
+    pub(crate) fn is_durable(&self) -> bool {
+        self.durable == self.current.since
+    }
+
+    /// A record on disk shows that the epoch after the entry `since` has begun.
+    pub(crate) const fn on_durable(&mut self, since: Index) {
+        self.durable = since;
     }
 
     /// Whether an entry that changes the voters is in the log and not committed yet.
@@ -93,13 +134,15 @@ impl Epochs {
         self.find_next();
     }
 
-    /// Advances to the epoch in effect after `committed`. Returns the epoch that this ends, if any.
-    pub(crate) fn advance(&mut self, committed: Index) -> Option<Epoch> {
+    /// Advances node `id` to the epoch in effect after `committed`. Returns the epoch that this ends, if any.
+    fn advance(&mut self, id: NodeId, committed: Index) -> Option<Epoch> {
         let next = self.at(committed).clone();
         let mut ended = None;
         if next.since != self.current.since {
             ended = Some(core::mem::replace(&mut self.current, next));
         }
+
+        *self.own_slot = self.current.voters.slot_of(id);
         self.find_next();
         ended
     }
@@ -137,7 +180,7 @@ impl Log {
 
     #[cold]
     fn begin_epoch(&mut self, now: Time, out: &mut OutboxOf<Self>) {
-        let Some(ended) = self.epochs.advance(self.committed) else { return };
+        let Some(ended) = self.epochs.advance(self.config.id, self.committed) else { return };
         let led = matches!(self.state, State::Leader(_));
         if led {
             // The old voters learn from their leader that the entry is committed. Any that miss this message
@@ -147,7 +190,6 @@ impl Log {
             }
         }
 
-        self.own_slot = self.voters().slot_of(self.config.id);
         self.flush_soon(now); // a removed node rejects the commands that wait
         self.complete_changes(out);
         self.become_follower(now, out);
@@ -155,7 +197,7 @@ impl Log {
         // The entry that set the voters was recorded before its commit, so its record does not show that.
         self.record_commit(Mark::Epoch(self.epoch()), out);
         out.emit(Event::Voters { epoch: self.epochs.current().clone() });
-        if led && self.own_slot.is_some() {
+        if led && self.epochs.is_voter() {
             self.become_candidate(now, out);
         }
     }

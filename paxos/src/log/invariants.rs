@@ -41,26 +41,20 @@ impl Log {
         assert!(self.delivered <= self.committed, "an uncommitted entry was delivered");
         assert!(self.committed <= last, "more is committed than the log holds");
         assert!(self.disk.log <= last, "the durable index is beyond the log");
-        assert!(self.vote.ballot <= self.promised, "a vote in a ballot that was not promised");
-        assert!(self.promised <= self.seen, "a promise for an unknown ballot");
         assert_eq!(self.leader == Some(self.config.id), matches!(self.state, State::Leader(_)));
-        assert_eq!(self.own_slot, self.voters().slot_of(self.config.id));
+        assert_eq!(self.epochs.own_slot(), self.voters().slot_of(self.config.id));
 
+        self.ballots.check();
         self.slots.check();
-        self.capacity.check(&self.slots, self.snapshot_index(), self.delivered);
-        if let Some(partial) = &self.partial {
-            partial.held.check();
-            assert!(partial.last.index > self.committed, "obsolete chunks are kept");
-        }
-        if let Some(oldest) = self.serving.transfers.first() {
-            assert!(oldest.snapshot.last.index >= self.slots.base().index, "an obsolete snapshot is kept");
-        }
+        self.capacity.check(&self.slots, self.snapshots.last().index, self.delivered);
+        self.download.check(self.committed);
+        self.serving.check(self.slots.base().index);
 
         if usize::try_from(last.distance_from(self.committed)).is_ok_and(may_scan) {
             let first = self.committed.next();
             let change = self.slots.entries_from(first).position(|entry| entry.payload.voters().is_some());
             let next = change.map_or(Index::END, |nth| first.plus(nth as u64));
-            assert_eq!(self.epochs.next, next, "the beginning of the next epoch");
+            assert_eq!(self.epochs.next(), next, "the beginning of the next epoch");
         }
     }
 
@@ -72,12 +66,11 @@ impl Log {
         }
 
         assert_eq!(self.disk.log, self.slots.last_sealed(), "the durable log");
-        assert_eq!(self.durable_epoch, self.epoch(), "the durable epoch");
-        assert_eq!(self.durable_snapshot, self.snapshot_index(), "the durable snapshot");
-        assert!(self.compaction.is_none(), "a compaction waits for an idle disk");
+        assert!(self.epochs.is_durable(), "the epoch waits for an idle disk");
+        self.snapshots.check_with_idle_disk();
         assert!(self.proposals.readiness.probed_by.is_none(), "a probe waits for an idle disk");
         if matches!(&self.state, State::Follower(following) if following.owes_ack) {
-            let is_awaited = self.leader.is_some() && self.own_slot.is_some() && self.has_voted();
+            let is_awaited = self.leader.is_some() && self.epochs.is_voter() && self.has_voted();
             assert!(!is_awaited, "an acknowledgement waits for an idle disk");
         }
     }
@@ -93,7 +86,10 @@ impl Log {
         if let Some(batch) = &self.proposals.forwards.sent {
             let now = self.clock.latest();
             let is_abandoned = batch.lost_at <= now + self.config.heartbeat.saturating_mul(2);
-            assert!(batch.ballot == self.promised || is_abandoned, "a batch waits for a former leader");
+            assert!(
+                batch.ballot == self.ballots.promised() || is_abandoned,
+                "a batch waits for a former leader"
+            );
             assert!(self.expire_at <= batch.lost_at.max(now), "an abandoned batch has no timer");
             if may_scan(batch.commands.len()) {
                 let entries: usize = batch.commands.iter().map(|queued| entries_of(&queued.command)).sum();
@@ -131,7 +127,7 @@ impl Log {
                 assert!(peer.inflight.contains(sent), "a window lacks the last entry that was sent");
                 assert!(!peer.inflight.contains(peer.next), "unsent entries occupy a window");
             }
-            if Some(slot) == self.own_slot && self.disk.votes_are_durable() {
+            if Some(slot) == self.epochs.own_slot() && self.disk.votes_are_durable() {
                 assert_eq!(peer.accepted, self.disk.log, "the leader's own vote");
             }
         }
@@ -152,7 +148,7 @@ impl Log {
             let is_asking = self.reads.query.as_ref().is_some_and(|query| query.reads > 0);
             assert!(is_asking, "a read waits without a query");
         }
-        if self.own_slot.is_none() && !self.config.joins {
+        if !self.epochs.is_voter() && !self.config.joins {
             let unsent = self.proposals.queued.len() + self.proposals.readiness.len() + self.reads.len();
             assert_eq!(unsent, 0, "commands wait on a removed node");
         }
@@ -171,7 +167,7 @@ impl Log {
         let State::Leader(leading) = &self.state else { return };
         let broadcasts = self.clock.latest() < leading.broadcast_commits_until;
         for (slot, peer) in leading.peers.iter().enumerate() {
-            if Some(slot) != self.own_slot {
+            if Some(slot) != self.epochs.own_slot() {
                 let has_next = base < peer.next && peer.next <= self.slots.last_index();
                 let is_full = peer.inflight.bytes() >= self.config.inflight_bytes_max;
                 assert!(!has_next || is_full, "entries wait although the window is open");
@@ -188,9 +184,5 @@ impl Log {
             || proposals.appended.last().is_some_and(|last| last.since == Time::MAX)
             || self.reads.waiting.back().is_some_and(|last| last.since == Time::MAX)
             || (proposals.readiness.len() > 0 && proposals.readiness.oldest() == Time::MAX)
-    }
-
-    fn snapshot_index(&self) -> Index {
-        self.snapshot.as_ref().map_or(Index::ZERO, |snapshot| snapshot.last.index)
     }
 }

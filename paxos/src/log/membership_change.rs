@@ -45,7 +45,7 @@ impl Log {
         self.proposals.change = Some(Change { tag, at, since, known_by: Tally::default(), retry });
 
         self.query_new_voters(at.index, out);
-        if self.durable_epoch == at.index {
+        if self.epochs.is_durable() {
             self.count_new_voter(self.config.id, at.index, out);
         }
     }
@@ -96,7 +96,7 @@ impl Log {
     /// others may already have made it a voter.
     #[inline]
     pub(crate) fn is_removed(&self) -> bool {
-        self.own_slot.is_none() && (self.promised != Ballot::ZERO || !self.config.joins)
+        !self.epochs.is_voter() && (self.ballots.promised() != Ballot::ZERO || !self.config.joins)
     }
 
     /// Rejects the commands that a removed node has not sent: no leader or quorum will respond to it.

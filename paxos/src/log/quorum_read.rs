@@ -134,7 +134,7 @@ impl Log {
     }
 
     fn send_query(&self, out: &mut OutboxOf<Self>) {
-        let incarnation = self.incarnation;
+        let incarnation = self.incarnation.number();
         let sequence = self.reads.sequence;
         self.send_to_all(&Body::AskRead { incarnation, sequence }, out);
     }
@@ -190,9 +190,9 @@ impl Log {
         let Header { from, ballot, .. } = header;
         // Since this node has voted, its log has everything that lower ballots of this epoch have committed.
         // Their other entries may never be committed.
-        let is_past = self.vote.epoch == self.epoch() && ballot < self.vote.ballot;
+        let is_past = self.ballots.vote().epoch == self.epoch() && ballot < self.ballots.vote().ballot;
         let upto = if is_past { upto.min(self.slots.last_sealed()) } else { upto };
-        if incarnation == self.incarnation && sequence == self.reads.sequence {
+        if incarnation == self.incarnation.number() && sequence == self.reads.sequence {
             self.count_read(now, from, upto, out);
         }
     }

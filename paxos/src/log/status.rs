@@ -160,9 +160,9 @@ impl Log {
         Status {
             id: self.config.id,
             role: self.role(),
-            ballot: self.promised,
+            ballot: self.ballots.promised(),
             leader: self.leader,
-            vote: self.vote,
+            vote: self.ballots.vote(),
             epoch: self.epoch(),
             committed: self.committed,
             delivered: self.delivered,
@@ -170,7 +170,7 @@ impl Log {
             last: self.slots.id_at(self.slots.last_sealed()).unwrap_or_default(),
             durable: self.disk.log,
             log_bytes: self.slots.bytes(),
-            snapshot: self.snapshot.as_ref().map_or(LogId::ZERO, |snapshot| snapshot.last),
+            snapshot: self.snapshots.last(),
             outstanding: self.outstanding(),
             counters: *self.counters,
         }
