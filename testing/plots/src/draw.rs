@@ -15,12 +15,18 @@ use crate::Result;
 
 type Area<'a> = DrawingArea<SVGBackend<'a>, plotters::coord::Shift>;
 type Pixel = (i32, i32);
+/// Draws the symbol of a style in the legend.
+type DrawSymbol = fn(&Area<'_>, usize, Pixel) -> Result<()>;
 
 const WIDTH: i32 = 860;
 const HEADER_HEIGHT: i32 = 84;
-const BAR_HEIGHT: i32 = 18;
-/// The room for the title and the axis of a group of bars.
-const GROUP_PADDING: i32 = 56;
+const COLUMN_TITLE_HEIGHT: i32 = 20;
+const GROUP_TITLE_HEIGHT: i32 = 28;
+const GROUP_AXIS_HEIGHT: i32 = 28;
+const BAR_HEIGHT: i32 = 13;
+const ROW_GAP: i32 = 6;
+/// The space to the right of an axis, for the figure of its longest bar.
+const COLUMN_GAP: i32 = 46;
 /// An upper bound for the mean width of a character, since the viewer chooses the font.
 const CHARACTER_WIDTH: i32 = 7;
 const FONT: (&str, i32) = ("sans-serif", 15);
@@ -40,16 +46,51 @@ pub(crate) struct Labels<'a> {
     pub(crate) legend: &'a [&'a str],
 }
 
+/// A group of rows that share their axes.
 pub(crate) struct Bars {
-    pub(crate) title: &'static str,
+    pub(crate) title: String,
+    pub(crate) rows: Vec<Row>,
+}
+
+pub(crate) struct Row {
+    pub(crate) name: String,
     pub(crate) bars: Vec<Bar>,
 }
 
 pub(crate) struct Bar {
-    pub(crate) name: String,
     pub(crate) is_ours: bool,
-    /// For the left and the right panel.
-    pub(crate) values: [Option<f64>; 2],
+    /// One for each column.
+    pub(crate) values: Vec<Option<f64>>,
+}
+
+impl Bars {
+    fn bars(&self) -> impl Iterator<Item = &Bar> + Clone {
+        self.rows.iter().flat_map(|row| &row.bars)
+    }
+
+    fn height(&self) -> i32 {
+        self.rows.iter().map(Row::height).sum::<i32>() + GROUP_TITLE_HEIGHT + GROUP_AXIS_HEIGHT
+    }
+}
+
+impl Row {
+    fn height(&self) -> i32 {
+        self.bars.len() as i32 * BAR_HEIGHT + ROW_GAP
+    }
+
+    /// The name, which is broken near its middle if it is long and the row is high enough.
+    fn lines(&self) -> Vec<&str> {
+        let name = self.name.as_str();
+        if self.bars.len() == 1 || width_of(name) <= WIDTH / 4 {
+            return vec![name];
+        }
+
+        let spaces = name.match_indices(' ').map(|(index, _)| index);
+        match spaces.min_by_key(|index| index.abs_diff(name.len() / 2)) {
+            Some(index) => vec![&name[..index], &name[index + 1..]],
+            None => vec![name],
+        }
+    }
 }
 
 pub(crate) struct Curves {
@@ -97,87 +138,119 @@ impl Scale {
     fn tick(self, position: f64) -> String {
         number(if self == Self::Linear { position } else { 10_f64.powf(position) })
     }
-
-    fn describe(self, name: &str) -> String {
-        match self {
-            Self::Linear => name.to_owned(),
-            Self::Logarithmic if name.is_empty() => "logarithmic".to_owned(),
-            Self::Logarithmic => format!("{name} (logarithmic)"),
-        }
-    }
 }
 
-/// Draws two panels for each group. A logarithmic axis has no zero for a bar to start from, so it gets markers.
-pub(crate) fn bars(labels: &Labels<'_>, sides: [&str; 2], scale: Scale, groups: &[Bars]) -> Result<String> {
-    let height_of = |group: &Bars| group.bars.len() as i32 * BAR_HEIGHT + GROUP_PADDING;
-    let all = groups.iter().flat_map(|group| &group.bars);
-    let names_width = all.clone().map(|bar| width_of(&bar.name)).max().unwrap_or(0) + 16;
-    let panel_width = (WIDTH - names_width) / 2;
+/// Draws a panel for each group and column. A logarithmic axis has no zero for a bar to start from, so it gets markers.
+pub(crate) fn bars(labels: &Labels<'_>, columns: &[&str], scale: Scale, groups: &[Bars]) -> Result<String> {
+    let rows = groups.iter().flat_map(|group| &group.rows);
+    let names_width = rows.flat_map(Row::lines).map(width_of).max().unwrap_or(0) + 16;
+    let column_width = (WIDTH - names_width) / columns.len() as i32;
+    let height = COLUMN_TITLE_HEIGHT + groups.iter().map(Bars::height).sum::<i32>() + 8;
+    let draw_symbol = if scale == Scale::Linear { draw_swatch } else { draw_marker };
+    let all_values = groups.iter().flat_map(Bars::bars).flat_map(|bar| &bar.values).flatten().copied();
 
-    picture(labels, groups.iter().map(height_of).sum::<i32>() + 28, |root| {
-        for (side, name) in sides.into_iter().enumerate() {
-            let left = names_width + side as i32 * panel_width;
-            root.draw_text(name, &bold(15), (left, HEADER_HEIGHT + 8))?;
+    picture(labels, draw_symbol, height, |root| {
+        let left_of = |column: usize| names_width + column as i32 * column_width;
+        for (column, name) in columns.iter().enumerate() {
+            root.draw_text(name, &bold(15), (left_of(column), HEADER_HEIGHT + 8))?;
+        }
 
-            let mut top = HEADER_HEIGHT + 20;
-            for group in groups {
+        let mut top = HEADER_HEIGHT + COLUMN_TITLE_HEIGHT;
+        for group in groups {
+            draw_names(root, group, (names_width - 8, top))?;
+            for column in 0..columns.len() {
                 // Logarithmic panels share one axis.
                 let (range, ticks) = match scale {
-                    Scale::Linear => scale.range(group.bars.iter().filter_map(|bar| bar.values[side]))?,
-                    Scale::Logarithmic => scale.range(all.clone().flat_map(|bar| bar.values).flatten())?,
+                    Scale::Linear => scale.range(group.bars().filter_map(|bar| bar.values[column]))?,
+                    Scale::Logarithmic => scale.range(all_values.clone())?,
                 };
-                let area = root.clone().shrink((left, top + 28), (panel_width - 46, height_of(group) - 28));
-                let mut chart = ChartBuilder::on(&area)
-                    .x_label_area_size(GROUP_PADDING - 28)
-                    .build_cartesian_2d(range.clone(), group.bars.len() as f64..0.0)?;
-                let mut mesh = chart.configure_mesh();
-                mesh.disable_mesh().label_style(FONT).x_labels(ticks).y_labels(0);
-                mesh.x_label_formatter(&|position| scale.tick(*position)).draw()?;
-
-                if side == 0 {
-                    root.draw_text(group.title, &bold(15), (16, top + 16))?;
-                }
-                for (row, bar) in group.bars.iter().enumerate() {
-                    let pixel = |position| chart.backend_coord(&(position, row as f64 + 0.5));
-                    let end = bar.values[side].map(|value| (value, pixel(scale.position(value)).0));
-                    draw_bar(root, bar, scale, pixel(range.start), end)?;
-                    if side == 0 {
-                        root.draw_text(&bar.name, &text(HPos::Right), (left - 8, pixel(range.start).1))?;
-                    }
-                }
-                top += height_of(group);
+                let left = left_of(column);
+                let right = left + column_width - COLUMN_GAP;
+                Panel { scale, range, ticks, left, right, top }.draw(root, group, column)?;
             }
+            top += group.height();
         }
         Ok(())
     })
 }
 
-/// `end` is the value with its horizontal pixel.
-fn draw_bar(
-    root: &Area<'_>,
-    bar: &Bar,
-    scale: Scale,
-    (left, y): Pixel,
-    end: Option<(f64, i32)>,
-) -> Result<()> {
-    let Some((value, right)) = end else {
-        return Ok(root.draw_text("(not achieved)", &text(HPos::Left), (left + 9, y))?);
-    };
+/// Draws the title of a group, and the names of its rows, which end at `right`.
+fn draw_names(root: &Area<'_>, group: &Bars, (right, top): Pixel) -> Result<()> {
+    root.draw_text(&group.title, &bold(15), (16, top + 16))?;
 
-    let style = usize::from(!bar.is_ours);
-    if scale == Scale::Linear {
-        root.draw(&Rectangle::new([(left, y - 6), (right, y + 6)], STYLES[style].0.filled()))?;
-    } else {
-        root.draw(&PathElement::new([(left, y), (right, y)], GRID))?;
-        draw_marker(root, style, (right, y))?;
+    let mut row_top = top + GROUP_TITLE_HEIGHT;
+    for row in &group.rows {
+        let lines = row.lines();
+        let mut y = row_top + (row.height() - (lines.len() as i32 - 1) * BAR_HEIGHT) / 2;
+        for line in lines {
+            root.draw_text(line, &text(HPos::Right), (right, y))?;
+            y += BAR_HEIGHT;
+        }
+        row_top += row.height();
     }
-    Ok(root.draw_text(&number(value), &text(HPos::Left), (right + 9, y))?)
+    Ok(())
+}
+
+/// The axis and the place of one column of a group of bars.
+struct Panel {
+    scale: Scale,
+    range: Range<f64>,
+    ticks: usize,
+    left: i32,
+    right: i32,
+    /// The top of the group's title.
+    top: i32,
+}
+
+impl Panel {
+    fn draw(&self, root: &Area<'_>, group: &Bars, column: usize) -> Result<()> {
+        let mut row_top = self.top + GROUP_TITLE_HEIGHT;
+        let size = (self.right - self.left, group.height() - GROUP_TITLE_HEIGHT);
+        let area = root.clone().shrink((self.left, row_top), size);
+        let mut chart = ChartBuilder::on(&area)
+            .x_label_area_size(GROUP_AXIS_HEIGHT)
+            .build_cartesian_2d(self.range.clone(), 0.0..1.0)?;
+        let ticks_max = (self.right - self.left) / width_of("10,000");
+        let mut mesh = chart.configure_mesh();
+        mesh.disable_mesh().label_style(FONT).x_labels(self.ticks.min(ticks_max as usize)).y_labels(0);
+        mesh.x_label_formatter(&|position| self.scale.tick(*position)).draw()?;
+
+        for row in &group.rows {
+            let mut y = row_top + (ROW_GAP + BAR_HEIGHT) / 2;
+            for bar in &row.bars {
+                if let Some(value) = bar.values[column] {
+                    let (x, _) = chart.backend_coord(&(self.scale.position(value), 0.0));
+                    self.draw_bar(root, bar, (x, y))?;
+                    root.draw_text(&number(value), &text(HPos::Left), (x + 9, y))?;
+                } else {
+                    // A missing figure is the worst result, so it belongs at the worse end of the axis.
+                    root.draw_text("(not achieved)", &text(HPos::Right), (self.right, y))?;
+                }
+                y += BAR_HEIGHT;
+            }
+            row_top += row.height();
+        }
+        Ok(())
+    }
+
+    fn draw_bar(&self, root: &Area<'_>, bar: &Bar, (end, y): Pixel) -> Result<()> {
+        let style = usize::from(!bar.is_ours);
+        if self.scale == Scale::Logarithmic {
+            root.draw(&PathElement::new([(self.left, y), (end, y)], GRID))?;
+            return draw_marker(root, style, (end, y));
+        }
+
+        // Even the shortest bar shows its colour.
+        let end = end.max(self.left + 1);
+        let corners = [(self.left, y - BAR_HEIGHT / 2), (end, y + BAR_HEIGHT / 2)];
+        Ok(root.draw(&Rectangle::new(corners, STYLES[style].0.filled()))?)
+    }
 }
 
 /// Draws a grid of panels, each `height` pixels high.
 pub(crate) fn curves(labels: &Labels<'_>, columns: usize, height: i32, panels: &[Curves]) -> Result<String> {
     let rows = panels.len().div_ceil(columns);
-    picture(labels, rows as i32 * height, |root| {
+    picture(labels, draw_marker, rows as i32 * height, |root| {
         let areas = root.margin(HEADER_HEIGHT, 0, 8, 8).split_evenly((rows, columns));
         for (area, Curves { title, x, y, series }) in areas.iter().zip(panels) {
             let points = series.iter().flatten();
@@ -194,8 +267,8 @@ pub(crate) fn curves(labels: &Labels<'_>, columns: usize, height: i32, panels: &
                 .build_cartesian_2d(x_range, y_range)?;
             let mut mesh = chart.configure_mesh();
             mesh.max_light_lines(0).bold_line_style(GRID).label_style(FONT);
-            mesh.x_labels(x_ticks).x_desc(x.scale.describe(x.name));
-            mesh.y_labels(y_ticks).y_desc(y.scale.describe(y.name));
+            mesh.x_labels(x_ticks).x_desc(x.name);
+            mesh.y_labels(y_ticks).y_desc(y.name);
             mesh.x_label_formatter(&|it| x.scale.tick(*it))
                 .y_label_formatter(&|it| y.scale.tick(*it))
                 .draw()?;
@@ -216,7 +289,12 @@ pub(crate) fn curves(labels: &Labels<'_>, columns: usize, height: i32, panels: &
 }
 
 /// Draws the labels, and lets `body` draw the `height` pixels below them.
-fn picture(labels: &Labels<'_>, height: i32, body: impl Fn(&Area<'_>) -> Result<()>) -> Result<String> {
+fn picture(
+    labels: &Labels<'_>,
+    draw_symbol: DrawSymbol,
+    height: i32,
+    body: impl Fn(&Area<'_>) -> Result<()>,
+) -> Result<String> {
     if labels.legend.len() > STYLES.len() {
         return Err(
             format!("there are {} series, but only {} styles", labels.legend.len(), STYLES.len()).into()
@@ -232,7 +310,7 @@ fn picture(labels: &Labels<'_>, height: i32, body: impl Fn(&Area<'_>) -> Result<
 
     let mut left = 22;
     for (style, name) in labels.legend.iter().enumerate() {
-        draw_marker(&root, style, (left, 67))?;
+        draw_symbol(&root, style, (left, 67))?;
         root.draw_text(name, &text(HPos::Left), (left + 12, 67))?;
         left += width_of(name) + 40;
     }
@@ -241,6 +319,10 @@ fn picture(labels: &Labels<'_>, height: i32, body: impl Fn(&Area<'_>) -> Result<
     root.present()?;
     drop(root);
     Ok(svg)
+}
+
+fn draw_swatch(root: &Area<'_>, style: usize, (x, y): Pixel) -> Result<()> {
+    Ok(root.draw(&Rectangle::new([(x - 6, y - 6), (x + 6, y + 6)], STYLES[style].0.filled()))?)
 }
 
 /// Markers are hollow, so that one does not hide another.

@@ -3,38 +3,55 @@
 use std::collections::BTreeSet;
 
 use crate::Result;
-use crate::draw::{self, Axis, Bar, Bars, Curves, Labels, Scale};
+use crate::draw::{self, Axis, Bar, Bars, Curves, Labels, Row, Scale};
 use crate::table::Table;
 
 pub(crate) fn proposal(page: &str) -> Result<String> {
     let encoded = Table::under(page, "## Encoded writes")?;
     let plain = Table::under(page, "## Writes")?;
     let cases = [
-        (&encoded, "256 bytes", "Instructions: 256 bytes, encoded"),
-        (&encoded, "4 kB, checksums", "Instructions: 4 kB, encoded, with checksums"),
-        (&encoded, "allocations, 256 bytes", "Allocations: 256 bytes, encoded"),
-        (&plain, "instructions", "Instructions: 256 bytes, not encoded (noraft replicates no payload)"),
+        (&encoded, "256 bytes", "CPU instructions for 256 bytes, with encoded messages and records"),
+        (&encoded, "4 kB, checksums", "CPU instructions for 4 kB, with encoding and checksums"),
+        (&encoded, "allocations, 256 bytes", "Memory allocations for 256 bytes, with encoding"),
+        (
+            &plain,
+            "instructions",
+            "CPU instructions for 256 bytes, without encoding (noraft replicates no payload)",
+        ),
     ];
 
     let mut groups = Vec::new();
     for (table, column, title) in cases {
         table.require_row("quorate-node")?;
         table.require_row("raft-rs-tuned")?;
-        let mut bars = Vec::new();
+        let mut rows = Vec::new();
         for row in &table.rows {
-            let name = row.cells[0].clone();
-            let values = table.numbers(row, column)?.map(Some);
-            bars.push(Bar { is_ours: name.starts_with("quorate"), name, values });
+            let engine = &row.cells[0];
+            let values = table.numbers::<2>(row, column)?.map(Some).to_vec();
+            let bar = Bar { is_ours: engine.starts_with("quorate"), values };
+            rows.push(Row { name: engine_label(engine).to_owned(), bars: vec![bar] });
         }
-        groups.push(Bars { title, bars });
+        groups.push(Bars { title: title.to_owned(), rows });
     }
 
     let labels = Labels {
-        title: "The cost of a committed proposal, summed over three nodes",
+        title: "The cost of committing one write (a proposal), summed over three nodes",
         note: "Shorter is better. Each panel has its own scale. The figures of raft-rs include its storage in memory.",
         legend: &["quorate", "other crates"],
     };
-    draw::bars(&labels, ["single proposals", "batches of 64"], Scale::Linear, &groups)
+    draw::bars(&labels, &["single proposals", "per proposal, in batches of 64"], Scale::Linear, &groups)
+}
+
+/// The repository's README shows this plot too, without the table that explains the benchmark's names.
+fn engine_label(engine: &str) -> &str {
+    match engine {
+        "quorate-node" => "Raft",
+        "quorate-pair" => "Raft with gossip",
+        "quorate-paxos" => "Paxos log",
+        "raft-rs" => "raft-rs, default",
+        "raft-rs-tuned" => "raft-rs, tuned",
+        other => other,
+    }
 }
 
 pub(crate) fn detection(page: &str) -> Result<String> {
@@ -46,44 +63,51 @@ pub(crate) fn detection(page: &str) -> Result<String> {
 
     let mut groups = Vec::new();
     for (column, title) in [("ms, LAN", "LAN"), ("ms, WAN", "WAN"), ("ms, regime shifts", "Regime shifts")] {
-        let mut bars = Vec::new();
+        let mut rows = Vec::new();
         for row in &table.rows {
             let name = row.cells[0].clone();
             let is_ours = ours.iter().any(|model| name.starts_with(model));
-            bars.push(Bar { name, is_ours, values: table.figures(row, column)? });
+            let values = table.figures::<2>(row, column)?.to_vec();
+            rows.push(Row { name, bars: vec![Bar { is_ours, values }] });
         }
-        groups.push(Bars { title, bars });
+        groups.push(Bars { title: title.to_owned(), rows });
     }
 
     let labels = Labels {
         title: "Milliseconds to detect a crash, by the rate of false positives",
-        note: "Further left is better. The axes are logarithmic.",
+        note: "Further left is better. The axes are logarithmic. \"Not achieved\" means that no threshold reaches that rate.",
         legend: &["quorate", "other detectors"],
     };
-    let sides = ["≤ 10⁻³ false positives per second", "≤ 10⁻⁵ false positives per second"];
-    draw::bars(&labels, sides, Scale::Logarithmic, &groups)
+    let columns = ["≤ 10⁻³ false positives per second", "≤ 10⁻⁵ false positives per second"];
+    draw::bars(&labels, &columns, Scale::Logarithmic, &groups)
 }
 
 pub(crate) fn gossip(page: &str) -> Result<String> {
     let table = Table::under(page, "## Scoreboard")?;
-    let mut panels = Vec::new();
+    let mut groups: Vec<Bars> = Vec::new();
     for row in &table.rows {
-        let [our_seconds, their_seconds] = table.numbers(row, "seconds")?;
-        let [our_kb, their_kb] = table.numbers(row, "kB")?;
-        panels.push(Curves {
-            title: format!("{} ({})", table.text(row, "scenario")?, table.text(row, "members")?),
-            x: Axis { name: "kB", scale: Scale::Linear },
-            y: Axis { name: "seconds", scale: Scale::Linear },
-            series: vec![vec![(our_kb, our_seconds)], vec![(their_kb, their_seconds)]],
-        });
+        let mut ours = Bar { is_ours: true, values: Vec::new() };
+        let mut theirs = Bar { is_ours: false, values: Vec::new() };
+        for column in ["seconds", "false deaths", "kB"] {
+            let [our_value, their_value] = table.numbers(row, column)?;
+            ours.values.push(Some(our_value));
+            theirs.values.push(Some(their_value));
+        }
+
+        let title = format!("{} members", table.text(row, "members")?);
+        let scenario = Row { name: table.text(row, "what happens")?.to_owned(), bars: vec![ours, theirs] };
+        match groups.iter_mut().find(|group| group.title == title) {
+            Some(group) => group.rows.push(scenario),
+            None => groups.push(Bars { title, rows: vec![scenario] }),
+        }
     }
 
     let labels = Labels {
-        title: "Seconds until all views are right, against the kB that a member sends",
-        note: "Lower and further left is better. Each panel shows a scenario (and the number of members), with its own scales.",
-        legend: &["quorate", "foca"],
+        title: "Gossip's recovery time, false deaths and traffic, by scenario",
+        note: "Shorter is better. Each panel has its own scale. Traffic counts from the start of a disturbance until the recovery.",
+        legend: &["quorate (upper bar)", "foca (lower bar)"],
     };
-    draw::curves(&labels, 4, 176, &panels)
+    draw::bars(&labels, &["seconds to recover", "false deaths", "kB per member"], Scale::Linear, &groups)
 }
 
 pub(crate) fn ring(page: &str) -> Result<String> {
@@ -92,7 +116,7 @@ pub(crate) fn ring(page: &str) -> Result<String> {
     let mut panels = ["Warm caches", "Cold caches"].map(|title| Curves {
         title: title.to_owned(),
         x: Axis { name: "tokens in the ring", scale: Scale::Logarithmic },
-        y: Axis { name: "ns", scale: Scale::Logarithmic },
+        y: Axis { name: "nanoseconds", scale: Scale::Logarithmic },
         series: vec![Vec::new(); crates.len()],
     });
 
@@ -110,7 +134,7 @@ pub(crate) fn ring(page: &str) -> Result<String> {
 
     let labels = Labels {
         title: "The time of a lookup, by the size of the ring",
-        note: "Lower is better. Each panel has its own scales.",
+        note: "Lower is better. The axes are logarithmic.",
         legend: &crates,
     };
     draw::curves(&labels, 2, 320, &panels)
@@ -125,9 +149,13 @@ pub(crate) fn store(page: &str) -> Result<String> {
     let mut seen = BTreeSet::new();
     workloads.retain(|workload| seen.insert(*workload));
 
+    let measures = [
+        ("commands per second", "throughput", "commands per second"),
+        ("99th percentile, ms", "latency, 99th percentile", "milliseconds"),
+    ];
     let mut panels = Vec::new();
     for workload in workloads {
-        for column in ["commands per second", "99th percentile, ms"] {
+        for (column, measure, unit) in measures {
             let mut series = vec![Vec::new(); 3];
             for row in table.rows.iter().filter(|row| row.cells[0] == *workload) {
                 let [clients] = table.numbers(row, "clients")?;
@@ -136,9 +164,9 @@ pub(crate) fn store(page: &str) -> Result<String> {
                 }
             }
             panels.push(Curves {
-                title: format!("{workload}: {column}"),
+                title: format!("{workload}: {measure}"),
                 x: Axis { name: "clients", scale: Scale::Logarithmic },
-                y: Axis { name: "", scale: Scale::Logarithmic },
+                y: Axis { name: unit, scale: Scale::Logarithmic },
                 series,
             });
         }
@@ -146,7 +174,7 @@ pub(crate) fn store(page: &str) -> Result<String> {
 
     let labels = Labels {
         title: "The store's throughput and latency, by the number of clients",
-        note: "Higher is better on the left, and lower on the right. The journal is that of the file system.",
+        note: "Higher is better on the left, and lower on the right. The axes are logarithmic. Runs vary by a fifth or more.",
         legend: &["quorate, three nodes", "etcd, three nodes", "Redis, not replicated"],
     };
     draw::curves(&labels, 2, 236, &panels)
