@@ -1,4 +1,6 @@
 //! Simulated groups, with all faults of the fault model.
+//!
+//! No simulation or search of this crate draws malformed pages or empty addresses.
 
 use quorate_sim::{depth, sweep};
 use quorate_subjects::gossip::{Group, plan};

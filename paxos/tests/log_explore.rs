@@ -1,4 +1,6 @@
 //! All interleavings of small clusters of the replicated log.
+//!
+//! The search omits duplicated messages, reads, membership changes, and commands among three nodes.
 
 use quorate_sim::{
     depth,

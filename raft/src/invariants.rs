@@ -5,6 +5,10 @@
 //! - Nothing waits that could go on, unless a flush is scheduled.
 //!
 //! Long queues are [not scanned](may_scan). Types with private fields have a `check` of their own.
+//!
+//! These checks do not tell whether a retransmission or a slow peer is timed well. They also omit the
+//! acknowledgements, commit broadcasts, transfers, membership steps and proposals of a removed node that wait for a
+//! later flush.
 
 use quorate_machine::Time;
 

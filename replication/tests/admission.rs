@@ -2,6 +2,8 @@
 //!
 //! Each step of that node is compared with an independent count of its slots and bytes. Afterwards, all of them
 //! must be free again.
+//!
+//! The search omits restarts.
 
 pub(crate) mod hot_key;
 mod ledger;

@@ -1,5 +1,7 @@
 //! Random clusters in which nodes lose their disks or restore old backups, while messages are delayed, lost
 //! and duplicated.
+//!
+//! The search omits the loss of a writer's disk, and does not check linearizability.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -2,6 +2,9 @@
 //!
 //! A message can arrive at any later time, any number of times, or never. A crash keeps any prefix of the unsynced
 //! records. Participants forget as early as they may. All vote timeouts of a node expire together.
+//!
+//! The search does not check progress. It omits several coordinators, two complete two-phase transactions,
+//! checkpoints, `open_max`, `give_up_on`, and the read-only votes of a replaced process.
 
 mod process;
 mod search;

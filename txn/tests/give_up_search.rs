@@ -1,5 +1,7 @@
 //! A random search of `give_up_on` and `forget`. A participant of two-phase commit is lost at any moment, and the
 //! operator follows the guide. The other nodes must then end all transactions, and be able to forget them.
+//!
+//! The search omits timeouts and a lost coordinator.
 
 use core::time::Duration;
 use std::{

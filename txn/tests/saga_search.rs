@@ -7,6 +7,8 @@
 //!
 //! The reference model must allow each step. The oracle compares the events with what the services have done. At the
 //! end, all sagas must end while the outages last, and the node must then complete as many new ones as it may have.
+//!
+//! The search omits conversions between types, and the deprecated `Sagas`.
 #![expect(clippy::wildcard_enum_match_arm, reason = "the search ignores irrelevant variants")]
 #![expect(clippy::panic, reason = "all of this module is one test")]
 

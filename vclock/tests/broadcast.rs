@@ -1,4 +1,7 @@
 //! The broadcast state machine, in simulated groups under every fault of the fault model.
+//!
+//! No simulation or search draws a peer's second incarnation. The checks of progress and cost omit a node that a
+//! removed node has split from its group, which `broadcast/split.rs` describes.
 
 mod baseline;
 mod contacts;

@@ -1,5 +1,7 @@
 //! Four or five nodes under faults that last: most seed addresses are dead, only one node reaches all others, or a
 //! partition outlasts `forget_after`. In half of the runs, the only seed node leaves before the links break.
+//!
+//! The search omits restarts and late messages.
 
 use core::time::Duration;
 

@@ -1,5 +1,7 @@
 //! More than 65 nodes join concurrently, while old and new members broadcast. Only broadcasts and their
 //! acknowledgements are lost, because a broadcast may miss members if loss keeps the tables incomplete.
+//!
+//! The search omits keys, replays, and lost membership updates.
 
 use quorate_gossip::NodeId;
 use quorate_machine::Rng;

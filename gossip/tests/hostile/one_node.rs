@@ -1,6 +1,8 @@
 //! One real node, whose peers the search plays. Their claims arrive in any order, and their responses are late,
 //! repeated or lost. So a short run has combinations that a real group rarely produces. The reference model is the
 //! only check.
+//!
+//! Without real peers, the search cannot check convergence.
 
 pub(super) mod edge_cases;
 

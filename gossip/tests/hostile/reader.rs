@@ -1,5 +1,7 @@
 //! One real node fetches the keys of a publisher, and serves them to another member. The search plays both. Claims
 //! and pages arrive in any order and from stale states, and the node often declares the publisher dead by mistake.
+//!
+//! The search omits restarts of the publisher.
 
 mod publisher;
 

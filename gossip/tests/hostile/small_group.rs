@@ -1,5 +1,7 @@
 //! Three to five nodes write and broadcast under faults. After each round of faults, they must converge. In the
 //! end, they must come to rest, and have all of their capacity again.
+//!
+//! The search omits pauses, changed addresses, and a node's second restart.
 
 use core::time::Duration;
 

@@ -1,5 +1,7 @@
 //! A hostile search of `Schedule` and `Progress`. Steps fail with or without an effect, nodes die, and the executor
 //! restarts from its serialized plan and progress. A model of the regions says which steps are due.
+//!
+//! The search omits nodes that die while steps run, and never draws the errors `OtherPlan` and `NoSuchMove`.
 
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},

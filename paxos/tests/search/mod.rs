@@ -4,6 +4,8 @@
 //! The simulated clusters spread their faults over realistic runs. Here most steps have one, and each node has
 //! its own clock, so that an election can outlast any number of others. At the end, a bare majority must serve reads
 //! and writes, and then every command must end.
+//!
+//! The search omits persistent applications and partial partitions.
 #![allow(deprecated, reason = "`Command::ChangeVoters` changes the voters at the worst moments")]
 #![expect(clippy::wildcard_enum_match_arm, reason = "most kinds need no special treatment")]
 

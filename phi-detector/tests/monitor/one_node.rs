@@ -1,5 +1,7 @@
 //! A hostile search with one monitor. It gets any command and heartbeat at any time, its wakes are late or omitted, and its
 //! clock goes back. Afterwards it must work as if nothing had happened.
+//!
+//! The search omits the disk.
 
 use std::{collections::BTreeMap, time::Duration};
 

@@ -1,4 +1,6 @@
 //! An independent count of a node's commands and bytes. Each immediate `Busy` must be due by it.
+//!
+//! It omits the rejections that a follower gets from its leader, or reports after queueing.
 
 use quorate_machine::{Effect, Input, Machine as _, Outbox, Tag, Time};
 use quorate_raft::{

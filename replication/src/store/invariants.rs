@@ -4,6 +4,10 @@
 //! - No command, push, chunk or acknowledgement waits that could continue, unless a wake is due.
 //!
 //! A collection is scanned only while it is small, so the cost of a step does not grow with the backlog.
+//!
+//! These checks do not tell whether a retransmission or a slow peer is timed well. They also omit waits after a
+//! timeout in their window, a lost disk or a dropped message, and the reads of writes that wait for a window or of
+//! replaced versions.
 
 use core::iter;
 

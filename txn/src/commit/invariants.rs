@@ -1,5 +1,8 @@
 //! What debug builds check after each step: the open transactions and branches agree with the image, the watermarks
 //! equal their recount, and whatever waits for the disk or for a peer has an action in `after_sync` or a timer.
+//!
+//! These checks omit long queues and all timers but the first, and do not tell whether a retransmission is timed
+//! well.
 
 use alloc::vec::Vec;
 

@@ -1,5 +1,7 @@
 //! A hostile search with one real node, whose peers the search plays. Snapshots cross each other, syncs are late, limits
 //! are small, and the disk is lost or rolled back. The reference model checks each step.
+//!
+//! The search omits contacts, and does not check repairs.
 
 use std::{collections::BTreeSet, time::Duration};
 

@@ -1,4 +1,7 @@
 //! Invariants about cost and promptness. Violating them loses no data, so no other check notices.
+//!
+//! They omit clusters of only `RaftNode`, and those with a voter that stays broken, which bound memory and stalls
+//! instead.
 
 use litemap::LiteMap;
 use quorate_machine::{Input, InputOf, NodeId, Tag};
