@@ -4,7 +4,7 @@
     clippy::cast_sign_loss,
     reason = "pixels and exponents are small"
 )]
-#![expect(clippy::cast_possible_wrap, clippy::cast_precision_loss, reason = "so are the counts of rows")]
+#![expect(clippy::cast_possible_wrap, reason = "so are the counts of rows")]
 
 use std::ops::Range;
 
