@@ -69,8 +69,7 @@ pub(crate) fn one_snapshot_is_enough_despite_compactions() {
 #[test]
 pub(crate) fn retransmitted_chunks_obey_the_window() {
     let mut lab = with_n3_behind();
-    lab.propose(id(1), "one more");
-    lab.run();
+    lab.propose_and_run(id(1), "one more");
     lab.compact(id(1), &["chunk"; 60]);
     lab.lose(|packet| chunk_of(packet) >= Some(40));
     lab.run_heartbeats(id(1), 3);
@@ -152,8 +151,7 @@ fn with_compaction_into_a_conflict() -> Lab {
     assert_eq!(progress.map(|peer| peer.matched), Some(Index(1)));
 
     lab.isolate(id(1));
-    lab.propose(id(2), "the third entry");
-    lab.run();
+    lab.propose_and_run(id(2), "the third entry");
     lab.compact(id(2), &["state"]);
     lab.run();
     assert_eq!(lab.status(id(2)).first, Index(4));
@@ -221,8 +219,7 @@ pub(crate) fn a_stalled_transfer_keeps_no_log() {
 pub(crate) fn a_dead_member_holds_no_obsolete_snapshot() {
     let mut lab = with_n3_behind();
     let memory: Arc<[u8]> = Arc::from(&b"obsolete"[..]);
-    lab.propose(id(1), "one more");
-    lab.run();
+    lab.propose_and_run(id(1), "one more");
     let upto = lab.status(id(1)).delivered;
     let parts = vec![Bytes::from_owner(memory.clone())];
     lab.submit(id(1), Command::Compact { upto, parts });
@@ -328,8 +325,7 @@ pub(crate) fn a_replay_takes_one_snapshot() {
     let mut lab = Lab::with(&[&[]], |config| config.batch_entries_max = 1);
     lab.elect(id(1));
     for _ in 0..100 {
-        lab.propose(id(1), "an entry of 64 bytes with header");
-        lab.run();
+        lab.propose_and_run(id(1), "an entry of 64 bytes with header");
     }
     lab.restart_with(id(1), |config| config.log_bytes_max = 1_280);
     lab.expect_checkpoints(id(1));
@@ -347,8 +343,7 @@ pub(crate) fn a_replay_takes_one_snapshot() {
 
 #[test]
 fn the_log_that_a_compaction_keeps_can_be_trimmed_or_limited() {
-    let mut lab = Lab::new(2);
-    lab.elect(id(1));
+    let mut lab = Lab::with_leader(2);
     write_and_compact(&mut lab);
     write_and_compact(&mut lab);
     assert_eq!(lab.raft(id(1)).log_bytes_after(Index(1)), 2 * 64);

@@ -602,8 +602,7 @@ fn lost_members_can_be_removed_one_by_one() {
 #[test]
 fn all_members_can_be_replaced_in_one_change() {
     let mut lab = led(6, 3);
-    lab.propose(id(1), "old");
-    lab.run();
+    lab.propose_and_run(id(1), "old");
     let replace = |members: quorate_raft::Members| {
         let members = members.add(id(4), "four")?.add(id(5), "five")?.add(id(6), "six")?;
         members.remove(id(1))?.remove(id(2))?.remove(id(3))
@@ -616,8 +615,7 @@ fn all_members_can_be_replaced_in_one_change() {
     assert_eq!(lab.voters(leader), [4, 5, 6]);
     assert_eq!(lab.raft(leader).members().addresses()[&id(5)], "five");
 
-    lab.propose(leader, "new");
-    lab.run();
+    lab.propose_and_run(leader, "new");
     assert_eq!(lab.applied(leader), ["old", "new"]);
     lab.compact(leader, &["state"]);
     lab.run();

@@ -75,6 +75,13 @@ impl Lab {
         Self::with(&vec![&[][..]; nodes], |_| {})
     }
 
+    /// A new cluster that has elected n1.
+    pub fn with_leader(nodes: usize) -> Self {
+        let mut lab = Self::new(nodes);
+        lab.elect(id(1));
+        lab
+    }
+
     /// A cluster with these logs, given as the terms of their entries. Each node is in the term of its last
     /// entry.
     pub fn of_logs(logs: &[&[u64]]) -> Self {
@@ -509,6 +516,11 @@ impl Lab {
 
     pub fn propose(&mut self, id: NodeId, data: &'static str) -> Tag {
         self.submit(id, propose(data))
+    }
+
+    pub fn propose_and_run(&mut self, id: NodeId, data: &'static str) {
+        self.propose(id, data);
+        self.run();
     }
 
     /// Proposes a change of this node's current membership.

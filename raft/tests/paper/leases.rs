@@ -162,8 +162,7 @@ fn s6_4_1_a_stopped_clock_causes_stale_reads() {
     let mut lab = cluster_with_lease();
     lab.isolate(id(1));
     lab.elect(id(2));
-    lab.propose(id(2), "new");
-    lab.run();
+    lab.propose_and_run(id(2), "new");
     assert_eq!(read_index(&mut lab, 2), Some(Index(3)));
     assert_eq!(read_index(&mut lab, 1), Some(Index(1)), "the old leader misses the new entry");
 }

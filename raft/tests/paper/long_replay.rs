@@ -21,8 +21,7 @@ fn with_long_logs() -> Lab {
     }
 
     for command in COMMANDS {
-        lab.propose(id(1), command);
-        lab.run();
+        lab.propose_and_run(id(1), command);
     }
     lab
 }
@@ -48,8 +47,7 @@ fn restart_and_replay(lab: &mut Lab, node: NodeId) -> Vec<Bytes> {
 pub(crate) fn only_committed_entries_are_replayed_and_none_is_delivered_again() {
     let mut lab = with_long_logs();
     lab.isolate(id(1));
-    lab.propose(id(1), "uncommitted");
-    lab.run();
+    lab.propose_and_run(id(1), "uncommitted");
 
     let state = restart_and_replay(&mut lab, id(1));
     assert_eq!(state, [&OLD_STATE[..], &COMMANDS].concat());
@@ -89,8 +87,7 @@ fn the_new_snapshot_reaches_a_follower_that_replays_in_mid_transfer() {
     let mut lab = with_long_logs();
     lab.isolate(id(3));
     for _ in 0..3 {
-        lab.propose(id(1), "missed");
-        lab.run();
+        lab.propose_and_run(id(1), "missed");
     }
     let state = restart_and_replay(&mut lab, id(1));
 
@@ -135,8 +132,7 @@ fn uncommitted_entries_do_not_make_a_replay_long() {
     lab.compact(id(1), &OLD_STATE);
     lab.isolate(id(1));
     for _ in 0..40 {
-        lab.propose(id(1), "uncommitted");
-        lab.run();
+        lab.propose_and_run(id(1), "uncommitted");
     }
 
     lab.restart_with(id(1), |config| config.log_bytes_max = 1_000);

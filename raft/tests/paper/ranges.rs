@@ -144,8 +144,7 @@ pub(crate) fn an_unknown_notice_is_ignored() {
 
 /// n1 leads, and has sent the entries 2 to 21 in one append each, which have not arrived. A small copy has one.
 fn leader() -> Lab {
-    let mut lab = Lab::new(3);
-    lab.elect(id(1));
+    let mut lab = Lab::with_leader(3);
     lab.run();
     for _ in 0..20 {
         lab.submit(id(1), Command::Propose(vec![7; 70_000].into()));

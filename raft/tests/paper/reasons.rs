@@ -95,8 +95,7 @@ fn each_kind_of_invalid_message_has_its_own_reason() {
 
 #[test]
 fn a_leader_reports_an_acknowledgement_beyond_its_log() {
-    let mut lab = Lab::new(3);
-    lab.elect(id(1));
+    let mut lab = Lab::with_leader(3);
     receive(&mut lab, 2, 1, Body::Appended { matched: Index(7), round: 0 });
 
     let reason = lab.raft(id(1)).last_ignored().expect("a reason").reason;

@@ -11,8 +11,7 @@ fn is_barrier_response(packet: &Packet) -> bool {
 
 /// Node 1 leads term 1, and all nodes have the entry "a" at index 2.
 fn cluster(nodes: usize) -> Lab {
-    let mut lab = Lab::new(nodes);
-    lab.elect(id(1));
+    let mut lab = Lab::with_leader(nodes);
     lab.propose(id(1), "a");
     lab.run_heartbeats(id(1), 1);
     lab

@@ -44,16 +44,14 @@ fn snapshot(last: LogId) -> Body {
 /// Nodes 1 and 2 are restored to before three writes, and have elected node 1. Node 3 has those writes, and
 /// has just started. If `has_later_term`, there was an election before them.
 fn two_histories(has_later_term: bool) -> Lab {
-    let mut lab = Lab::new(3);
-    lab.elect(id(1));
+    let mut lab = Lab::with_leader(3);
     let copies = [1, 2].map(|node| (id(node), lab.disk(id(node)).clone()));
     if has_later_term {
         lab.hand_over_to(id(1), id(2));
         lab.run();
     }
     for _ in 0..3 {
-        lab.propose(id(2), "lost");
-        lab.run();
+        lab.propose_and_run(id(2), "lost");
     }
 
     lab.crash(id(3), usize::MAX);
@@ -61,8 +59,7 @@ fn two_histories(has_later_term: bool) -> Lab {
         lab.restart_from(node, copy);
     }
     lab.elect(id(1));
-    lab.propose(id(1), "new");
-    lab.run();
+    lab.propose_and_run(id(1), "new");
 
     lab.restart(id(3));
     lab.run();
@@ -206,8 +203,7 @@ fn with_restored_follower() -> Lab {
     lab.run_heartbeats(id(1), 2);
     let copy = lab.disk(id(2)).clone();
     for data in ["a", "b"] {
-        lab.propose(id(1), data);
-        lab.run();
+        lab.propose_and_run(id(1), data);
     }
     lab.restart_from(id(2), copy);
     lab.run();
@@ -245,8 +241,7 @@ pub(crate) fn a_follower_that_has_lost_entries_is_reported_after_an_election_tim
 pub(crate) fn a_loss_is_reported_without_reads_and_under_writes() {
     let mut lab = with_restored_follower();
     for _ in 0..10 {
-        lab.propose(id(1), "c");
-        lab.run();
+        lab.propose_and_run(id(1), "c");
         lab.run_heartbeats(id(1), 1);
     }
     assert_eq!(lag(&lab), 12);
@@ -310,8 +305,7 @@ fn with_reused_batch_number(mut lab: Lab) -> Lab {
     let copy = lab.disk(id(2)).clone();
     lab.restart_from(id(2), copy.clone());
     lab.run_heartbeats(id(1), 2);
-    lab.propose(id(2), "old");
-    lab.run();
+    lab.propose_and_run(id(2), "old");
 
     lab.restart_from(id(2), copy);
     lab.run_heartbeats(id(1), 2);

@@ -7,10 +7,6 @@ use quorate_raft::{
 
 use crate::lab::{Lab, Packet, at, carries_entries, id, is_append, propose};
 
-fn three() -> Lab {
-    Lab::with(&[&[], &[], &[]], |_| {})
-}
-
 fn is_done(lab: &Lab, tag: Tag) -> bool {
     matches!(lab.outcome(tag), Some(Event::Proposed { .. } | Event::Readable { .. }))
 }
@@ -18,12 +14,10 @@ fn is_done(lab: &Lab, tag: Tag) -> bool {
 /// Thesis §6.4: n1 is a partitioned leader. It gets reads after n2 was elected and has committed more.
 #[test]
 pub(crate) fn a_deposed_leader_answers_no_read() {
-    let mut lab = three();
-    lab.elect(id(1));
+    let mut lab = Lab::with_leader(3);
     lab.isolate(id(1));
     lab.elect(id(2));
-    lab.propose(id(2), "new");
-    lab.run();
+    lab.propose_and_run(id(2), "new");
     assert_eq!((lab.role(id(1)), lab.applied(id(2)).len()), (Role::Leader, 1));
     let first = lab.read(id(1));
     lab.run();
@@ -38,8 +32,7 @@ pub(crate) fn a_deposed_leader_answers_no_read() {
 /// not confirm the leader for the later read.
 #[test]
 pub(crate) fn an_earlier_round_confirms_no_later_read() {
-    let mut lab = three();
-    lab.elect(id(1));
+    let mut lab = Lab::with_leader(3);
     let first = lab.read(id(1));
     lab.flush(id(1));
     for packet in lab.intercept(is_append) {
@@ -59,8 +52,7 @@ pub(crate) fn an_earlier_round_confirms_no_later_read() {
 /// second.
 #[test]
 pub(crate) fn a_response_to_an_earlier_incarnation_is_ignored() {
-    let mut lab = three();
-    lab.elect(id(1));
+    let mut lab = Lab::with_leader(3);
     lab.read(id(3));
     let mut old = None;
     while let Some(packet) = lab.next() {
@@ -75,8 +67,7 @@ pub(crate) fn a_response_to_an_earlier_incarnation_is_ignored() {
     lab.run();
     lab.run_heartbeats(id(1), 1);
     lab.isolate(id(3));
-    lab.propose(id(1), "new");
-    lab.run();
+    lab.propose_and_run(id(1), "new");
     let tag = lab.read(id(3));
     lab.run();
     lab.heal();
@@ -87,10 +78,8 @@ pub(crate) fn a_response_to_an_earlier_incarnation_is_ignored() {
 /// A restarted node numbers its forwarded batches from the start, under the same leader.
 #[test]
 pub(crate) fn a_restarted_node_may_forward_again() {
-    let mut lab = three();
-    lab.elect(id(1));
-    lab.propose(id(3), "before the restart");
-    lab.run();
+    let mut lab = Lab::with_leader(3);
+    lab.propose_and_run(id(3), "before the restart");
     lab.crash(id(3), usize::MAX);
     lab.restart(id(3));
     lab.run();
@@ -106,13 +95,11 @@ pub(crate) fn a_restarted_node_may_forward_again() {
 #[test]
 pub(crate) fn followers_with_clients_learn_of_commits_immediately() {
     for command in [Command::Read, propose("x")] {
-        let mut lab = three();
-        lab.elect(id(1));
+        let mut lab = Lab::with_leader(3);
         lab.run_heartbeats(id(1), 100);
         let tag = lab.submit(id(3), command);
         lab.run();
-        lab.propose(id(1), "y");
-        lab.run();
+        lab.propose_and_run(id(1), "y");
         assert!(is_done(&lab, tag));
         assert!(lab.applied(id(3)).last().is_some_and(|last| last == "y"));
     }
@@ -122,8 +109,7 @@ pub(crate) fn followers_with_clients_learn_of_commits_immediately() {
 /// the outcome.
 #[test]
 pub(crate) fn a_lost_forward_is_retransmitted() {
-    let mut lab = three();
-    lab.elect(id(1));
+    let mut lab = Lab::with_leader(3);
     let tag = lab.propose(id(3), "x");
     lab.lose(|packet| matches!(packet.message.body, Body::Forward { .. }));
     lab.run();
@@ -139,8 +125,7 @@ pub(crate) fn a_lost_forward_is_retransmitted() {
 /// follower must not send too many others before the first has a response.
 #[test]
 pub(crate) fn a_lost_forward_is_retransmitted_after_many_others() {
-    let mut lab = three();
-    lab.elect(id(1));
+    let mut lab = Lab::with_leader(3);
     let first = lab.propose(id(3), "first");
     lab.lose(|packet| matches!(packet.message.body, Body::Forward { .. }));
     lab.run();
@@ -158,8 +143,7 @@ pub(crate) fn a_lost_forward_is_retransmitted_after_many_others() {
 /// A follower's request for a read is lost.
 #[test]
 pub(crate) fn a_lost_read_request_is_retransmitted() {
-    let mut lab = three();
-    lab.elect(id(1));
+    let mut lab = Lab::with_leader(3);
     let tag = lab.read(id(3));
     lab.lose(|packet| matches!(packet.message.body, Body::AskRead { .. }));
     lab.run();
@@ -227,8 +211,7 @@ pub(crate) fn s5_overwrites(lab: &mut Lab) -> NodeId {
 /// disk has the entries, both are committed, without another response from n2.
 #[test]
 pub(crate) fn a_late_response_lowers_nothing() {
-    let mut lab = three();
-    lab.elect(id(1));
+    let mut lab = Lab::with_leader(3);
     lab.isolate(id(3));
     lab.hold_disk(id(1), true);
     let mut answers = Vec::new();
@@ -252,8 +235,7 @@ pub(crate) fn a_late_response_lowers_nothing() {
 /// A follower whose log matches is sent new entries immediately.
 #[test]
 pub(crate) fn a_proposal_does_not_wait_for_a_heartbeat() {
-    let mut lab = three();
-    lab.elect(id(1));
+    let mut lab = Lab::with_leader(3);
     let tags = ["a", "b", "c"].map(|data| {
         let tag = lab.propose(id(1), data);
         lab.run();
@@ -265,11 +247,9 @@ pub(crate) fn a_proposal_does_not_wait_for_a_heartbeat() {
 /// Raft §7: a snapshot cannot include entries that were not delivered to the application.
 #[test]
 pub(crate) fn a_snapshot_of_undelivered_entries_is_rejected() {
-    let mut lab = three();
-    lab.elect(id(1));
+    let mut lab = Lab::with_leader(3);
     lab.isolate(id(1));
-    lab.propose(id(1), "x");
-    lab.run();
+    lab.propose_and_run(id(1), "x");
     let upto = lab.status(id(1)).last.index;
     let tag = lab.submit(id(1), Command::Compact { upto, parts: vec!["state".into()] });
     assert!(matches!(lab.outcome(tag), Some(Event::Refused { refusal: Refusal::OutOfRange { .. }, .. })));
@@ -309,7 +289,7 @@ pub(crate) fn a_long_recovered_log_has_capacity() {
 /// No entry could follow one at the highest index, so a message that takes the log there or nearly there is invalid.
 #[test]
 pub(crate) fn the_last_index_is_never_used() {
-    let mut lab = three();
+    let mut lab = Lab::new(3);
     let last = at(1, u64::MAX - 1);
     let snapshot = Body::Snapshot { last, part: 0, parts: 1, bytes: "state".into(), round: 0 };
     let entries = [Entry { term: Term(1), payload: Payload::Noop }].into_iter().collect();
@@ -355,8 +335,7 @@ pub(crate) fn a_candidate_answers_a_prevote() {
 /// Thesis §9.6: a leader restarts and asks for votes before the others have missed its heartbeats.
 #[test]
 pub(crate) fn a_restarted_leader_is_elected_again() {
-    let mut lab = three();
-    lab.elect(id(1));
+    let mut lab = Lab::with_leader(3);
     lab.run_heartbeats(id(1), 1);
     lab.crash(id(1), usize::MAX);
     lab.restart(id(1));
@@ -370,10 +349,8 @@ pub(crate) fn a_restarted_leader_is_elected_again() {
 /// has split its snapshot up to the same entry differently.
 #[test]
 pub(crate) fn own_chunks_are_never_completed_by_a_leader() {
-    let mut lab = three();
-    lab.elect(id(1));
-    lab.propose(id(1), "x");
-    lab.run();
+    let mut lab = Lab::with_leader(3);
+    lab.propose_and_run(id(1), "x");
     lab.run_heartbeats(id(1), 1);
     lab.hold_disk(id(3), true);
     lab.compact(id(3), &["own", "own", "own"]);
@@ -529,7 +506,7 @@ pub(crate) fn replaced_entries_do_not_make_a_snapshot_durable() {
 /// The commit index jumps over two long batches and into a third. Joining them would copy their entries.
 #[test]
 pub(crate) fn long_batches_are_delivered_one_by_one_up_to_the_commit_index() {
-    let mut lab = three();
+    let mut lab = Lab::new(3);
     let commands: Vec<_> = (0..120).map(|number: u8| vec![number]).collect();
     let appends = [(at(0, 0), Index::ZERO), (at(1, 40), Index::ZERO), (at(1, 80), Index(115))];
     for (batch, (prev, committed)) in commands.chunks(40).zip(appends) {

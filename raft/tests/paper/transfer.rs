@@ -15,8 +15,7 @@ const TIMEOUT_NOW: Body = Body::Forwarded { incarnation: u64::MAX, sequence: 0, 
 pub(crate) const STEPPED_DOWN: Body = Body::Commit { committed: Index::ZERO };
 
 fn led(nodes: usize) -> Lab {
-    let mut lab = Lab::new(nodes);
-    lab.elect(id(1));
+    let mut lab = Lab::with_leader(nodes);
     lab.run_heartbeats(id(1), 2);
     lab
 }
@@ -187,8 +186,7 @@ pub(crate) fn leadership_moves_without_a_timeout() {
 pub(crate) fn the_successor_has_the_whole_log() {
     let mut lab = changes::led(3, 3);
     lab.lose(|packet| packet.to == id(2) && matches!(packet.message.body, Body::Append { .. }));
-    lab.propose(id(1), "new");
-    lab.run();
+    lab.propose_and_run(id(1), "new");
     lab.hand_over(id(1));
     lab.run();
     assert_eq!(lab.role(id(3)), Role::Leader);
@@ -200,8 +198,7 @@ pub(crate) fn the_successor_has_the_whole_log() {
 pub(crate) fn proposals_of_followers_wait_for_the_successor() {
     let mut lab = changes::led(3, 3);
     lab.lose(|packet| matches!(packet.message.body, Body::Appended { .. }));
-    lab.propose(id(1), "before");
-    lab.run();
+    lab.propose_and_run(id(1), "before");
     lab.hand_over(id(1));
     let during = [id(2), id(3)].map(|node| lab.propose(node, "during"));
     lab.run();
@@ -216,8 +213,7 @@ pub(crate) fn proposals_of_followers_wait_for_the_successor() {
 pub(crate) fn transferring_leadership_twice_loses_no_proposal() {
     let mut lab = changes::led(3, 3);
     lab.lose(|packet| matches!(packet.message.body, Body::Appended { .. }));
-    lab.propose(id(1), "before");
-    lab.run();
+    lab.propose_and_run(id(1), "before");
     lab.hand_over(id(1));
     let during = lab.propose(id(2), "during");
     lab.run();
@@ -268,8 +264,7 @@ pub(crate) fn proposals_in_flight_survive_a_transfer() {
 /// n3 has restarted and knows no leader, and the faulty n2 reports that it has stepped down.
 #[test]
 fn only_the_sender_of_a_notice_has_stepped_down() {
-    let mut lab = Lab::new(3);
-    lab.elect(id(1));
+    let mut lab = Lab::with_leader(3);
     lab.restart_with(id(3), |_| {});
     let message = Message { term: lab.status(id(1)).term, body: Body::Commit { committed: Index::ZERO } };
     lab.deliver(Packet { from: id(2), to: id(3), message });
@@ -299,8 +294,7 @@ fn a_leader_that_transfers_leadership_remembers_few_batches() {
     let mut lab = Lab::with(&[&[][..]; 3], |config| config.outstanding_max = 4);
     lab.elect(id(1));
     lab.lose(|packet| matches!(packet.message.body, Body::Appended { .. }));
-    lab.propose(id(1), "before");
-    lab.run();
+    lab.propose_and_run(id(1), "before");
     lab.hand_over(id(1));
     let term = lab.status(id(1)).term;
     for sequence in 1..50 {
@@ -334,8 +328,7 @@ fn a_single_member_goes_on_leading() {
 #[test]
 fn a_leader_transfers_leadership_to_the_voter_that_is_named() {
     for (named, leader) in [(2, 2), (3, 3), (1, 1), (9, 1)] {
-        let mut lab = Lab::with(&[&[][..]; 3], |_| {});
-        lab.elect(id(1));
+        let mut lab = Lab::with_leader(3);
         lab.run();
         lab.hand_over_to(id(1), id(named));
         lab.run();

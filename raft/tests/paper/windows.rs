@@ -18,8 +18,7 @@ const PROPOSAL_BYTES: usize = 220_000;
 
 /// n1 leads n2, and has just sent it an entry of this size.
 fn with_append_in_flight(bytes: usize) -> Lab {
-    let mut lab = Lab::new(2);
-    lab.elect(id(1));
+    let mut lab = Lab::with_leader(2);
     lab.submit(id(1), Command::Propose(vec![0; bytes].into()));
     lab.flush(id(1));
     lab
