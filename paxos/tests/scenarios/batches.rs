@@ -86,8 +86,7 @@ pub fn a_checkpoint_between_two_batches_keeps_the_written_chunks() {
 pub fn a_crash_between_two_batches_loses_only_the_snapshot() {
     let (mut lab, leader) = cluster();
     compact(&mut lab, leader, 2);
-    lab.crash(leader);
-    lab.start(leader);
+    lab.restart(leader);
     lab.pass(4 * ELECTION);
     assert_eq!((lab.applied(leader).len(), snapshots(&lab, leader)), (2, (0, Index::ZERO)));
     compact(&mut lab, leader, 2);

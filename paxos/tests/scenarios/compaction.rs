@@ -125,8 +125,7 @@ pub fn a_joining_node_leaves_a_sender_that_keeps_restarting() {
     lab.join(id(4), &[contact.0]);
     for _ in 0..6 {
         write(&mut lab, leader, 1);
-        lab.crash(contact);
-        lab.start(contact);
+        lab.restart(contact);
         lab.change_when_ready(leader, &[1, 2, 3, 4]);
     }
     assert!(lab.log(id(4)).voters().contains(id(4)), "{:?}", lab.status(id(4)));
@@ -351,8 +350,7 @@ pub fn replayed_entries_that_the_snapshot_includes_ask_for_no_other_one() {
         .submit(id(1), Command::Compact { upto: lab.status(id(1)).delivered, parts: vec!["state".into()] });
     write(&mut lab);
     assert!(!lab.log(id(1)).should_compact());
-    lab.crash(id(1));
-    lab.start(id(1));
+    lab.restart(id(1));
     lab.pass(4 * ELECTION);
     assert_eq!(lab.applied(id(1)).len(), 2, "the log has kept both entries");
     assert!(!lab.log(id(1)).should_compact());

@@ -21,8 +21,7 @@ fn has_entries(message: &Message) -> bool {
 /// The old leader has told its followers where their proposals are, and crashes before it replicates them.
 #[test]
 pub fn proposals_of_an_old_ballot_delay_no_outcome() {
-    let mut lab = Lab::new(3);
-    let old = lab.elect();
+    let (mut lab, old) = Lab::with_leader(3);
     lab.pass(ELECTION);
     lab.net.lose(move |from, _, message| from == old && has_entries(message));
     for node in others(old) {
@@ -50,8 +49,7 @@ pub fn restarts_do_not_raise_the_limit_of_the_uncommitted_log() {
         }
         lab.pass(ELECTION);
         assert!((1_000..=2_000).contains(&lab.status(leader).log_bytes));
-        lab.crash(leader);
-        lab.start(leader);
+        lab.restart(leader);
     }
 }
 
@@ -225,8 +223,7 @@ pub fn a_proposal_ends_in_time_although_a_later_one_gets_a_lower_index() {
 #[test]
 pub fn the_duplicate_of_a_response_to_a_forwarded_batch_changes_nothing() {
     for epoch in [Index::ZERO, Index(9)] {
-        let mut lab = Lab::new(3);
-        let leader = lab.elect();
+        let (mut lab, leader) = Lab::with_leader(3);
         let [follower, next_leader] = others(leader);
         lab.pass(ELECTION);
 

@@ -34,8 +34,7 @@ fn with_a_lagging_member() -> (Lab, LogId) {
 /// Restarts a node without a network, and lets it try to commit.
 fn decides_alone(lab: &mut Lab, node: NodeId) -> bool {
     lab.net.lose(move |from, to, _| from == node || to == node);
-    lab.crash(node);
-    lab.start(node);
+    lab.restart(node);
     let tag = lab.propose(node, "other");
     lab.pass(4 * ELECTION);
     outcome(lab, node, tag) == Some("proposed")
@@ -163,8 +162,7 @@ pub fn an_interrupted_snapshot_does_not_corrupt_the_wal() {
 
 #[test]
 pub fn a_node_that_adds_itself_sends_itself_no_invitation() {
-    let mut lab = Lab::new(3);
-    let leader = lab.elect();
+    let (mut lab, leader) = Lab::with_leader(3);
     let follower = others(leader)[0];
     lab.allow(move |_, to, _| to != follower.0);
     let heartbeat = lab.intercept(leader.0, follower.0, |body| matches!(body, Body::Accept { .. }));

@@ -36,6 +36,13 @@ impl Lab {
         Self::with(&ids, &ids, |_| {})
     }
 
+    /// The same, once they have elected a leader. Also returns that node.
+    pub(super) fn with_leader(nodes: u64) -> (Self, NodeId) {
+        let mut lab = Self::new(nodes);
+        let leader = lab.elect();
+        (lab, leader)
+    }
+
     /// Nodes `ids`, of which `voting` vote at first.
     pub(super) fn with(ids: &[u64], voting: &[u64], adjust: impl Fn(&mut Config)) -> Self {
         let mut lab =
@@ -100,6 +107,11 @@ impl Lab {
 
     pub(super) fn start(&mut self, id: NodeId) {
         self.net.start(id, self.configs[&id].clone()).expect("a valid node");
+    }
+
+    pub(super) fn restart(&mut self, id: NodeId) {
+        self.crash(id);
+        self.start(id);
     }
 
     /// Starts a joining node with these contacts.

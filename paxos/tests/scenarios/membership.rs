@@ -26,8 +26,7 @@ fn change(lab: &mut Lab, node: NodeId, ids: &[u64]) -> Option<&'static str> {
 #[test]
 pub fn a_change_to_nodes_that_are_down_is_rejected() {
     for is_at_leader in [true, false] {
-        let mut lab = Lab::new(3);
-        let leader = lab.elect();
+        let (mut lab, leader) = Lab::with_leader(3);
         let node = if is_at_leader { leader } else { others(leader)[0] };
         assert_eq!(change(&mut lab, node, &[1, 2, 3, 4, 5, 6]), Some("refused"));
         assert_eq!(change(&mut lab, node, &[1, 2, 3, 4, 5]), Some("proposed"), "a majority is up");
@@ -52,8 +51,7 @@ pub fn the_command_commits_before_the_new_voter_is_started() {
 /// The new leader has not yet noticed that the old one is down.
 #[test]
 pub fn a_new_leader_does_not_count_on_a_dead_voter() {
-    let mut lab = Lab::new(3);
-    let dead = lab.elect();
+    let (mut lab, dead) = Lab::with_leader(3);
     lab.crash(dead);
     let leader = lab.elect();
     assert_eq!(change(&mut lab, leader, &[leader.0, dead.0]), Some("refused"));
@@ -61,8 +59,7 @@ pub fn a_new_leader_does_not_count_on_a_dead_voter() {
 
 #[test]
 pub fn a_change_does_not_count_on_a_voter_whose_disk_hangs() {
-    let mut lab = Lab::new(3);
-    let leader = lab.elect();
+    let (mut lab, leader) = Lab::with_leader(3);
     let [hung, _] = others(leader);
     lab.pass(ELECTION);
     lab.net.delay_disk(hung, Duration::MAX);
@@ -95,8 +92,7 @@ pub fn a_change_does_not_count_on_an_idle_node_whose_disk_hangs() {
 /// A leader of version 0.1.1 does not respond to its follower's probe.
 #[test]
 pub fn a_leader_that_ignores_probes_is_ready_if_it_does_not_step_down() {
-    let mut lab = Lab::new(3);
-    let leader = lab.elect();
+    let (mut lab, leader) = Lab::with_leader(3);
     let [follower, _] = others(leader);
     lab.net.lose(move |_, to, message| to == leader && matches!(message.body, Body::Fetch { .. }));
     lab.change_when_ready(follower, &[leader.0, follower.0]);
@@ -106,8 +102,7 @@ pub fn a_leader_that_ignores_probes_is_ready_if_it_does_not_step_down() {
 
 #[test]
 pub fn a_leader_is_added_again_as_soon_as_it_reports_its_removal() {
-    let mut lab = Lab::new(3);
-    let leader = lab.elect();
+    let (mut lab, leader) = Lab::with_leader(3);
     let [one, other] = others(leader);
     let removal = lab.change_when_ready(leader, &[one.0, other.0]);
     for _ in 0..300 {
@@ -126,8 +121,7 @@ pub fn a_restarted_follower_replaces_a_dead_leader() {
     lab.crash(dead);
     let leader = lab.elect();
     let follower = id(6 - dead.0 - leader.0);
-    lab.crash(follower);
-    lab.start(follower);
+    lab.restart(follower);
     assert_eq!(change(&mut lab, follower, &[leader.0, follower.0, 4]), Some("proposed"));
 }
 
@@ -166,8 +160,7 @@ pub fn a_removed_node_that_returns_only_polls() {
 /// Some commands wait behind the change, and others arrive after it.
 #[test]
 pub fn a_removed_node_rejects_commands_immediately() {
-    let mut lab = Lab::new(3);
-    let removed = lab.elect();
+    let (mut lab, removed) = Lab::with_leader(3);
     lab.pass(ELECTION);
     lab.net.lose(|_, _, message| matches!(message.body, Body::AskRead { .. }));
     lab.net.submit(removed, Command::ChangeVoters(voters(&others(removed).map(|node| node.0))));
@@ -233,8 +226,7 @@ pub fn a_joining_node_gets_no_vote_while_it_is_far_behind() {
 
 #[test]
 pub fn a_waiting_read_asks_the_new_voters() {
-    let mut lab = Lab::new(3);
-    let leader = lab.elect();
+    let (mut lab, leader) = Lab::with_leader(3);
     lab.net.lose(|_, _, message| matches!(message.body, Body::AskRead { .. }));
     let read = lab.net.submit(leader, Command::Read);
     lab.pass(ELECTION);
@@ -244,8 +236,7 @@ pub fn a_waiting_read_asks_the_new_voters() {
 
 #[test]
 pub fn the_only_voter_reads_committed_entries_that_are_not_on_its_disk() {
-    let mut lab = Lab::new(3);
-    let leader = lab.elect();
+    let (mut lab, leader) = Lab::with_leader(3);
     let [only, _] = others(leader);
     lab.pass(ELECTION);
     lab.net.delay_disk(only, 2 * ELECTION);
@@ -262,8 +253,7 @@ pub fn the_only_voter_reads_committed_entries_that_are_not_on_its_disk() {
 #[test]
 pub fn a_forwarded_proposal_is_committed_or_rejected_during_a_change() {
     for (after, stays) in (0..40).flat_map(|after| [(after, true), (after, false)]) {
-        let mut lab = Lab::new(3);
-        let leader = lab.elect();
+        let (mut lab, leader) = Lab::with_leader(3);
         let [follower, third] = others(leader);
         lab.pass(ELECTION);
         lab.net.delay(|_, _, _| Duration::from_millis(5));
@@ -280,8 +270,7 @@ pub fn a_forwarded_proposal_is_committed_or_rejected_during_a_change() {
 /// The leader has appended the batch, its response is lost, and it steps down before the batch arrives again.
 #[test]
 pub fn a_former_leader_does_not_reject_proposals_that_it_has_appended() {
-    let mut lab = Lab::new(3);
-    let leader = lab.elect();
+    let (mut lab, leader) = Lab::with_leader(3);
     let [follower, _] = others(leader);
     lab.pass(ELECTION);
     lab.net.lose(|_, _, message| matches!(message.body, Body::Forward { .. }));
@@ -303,8 +292,7 @@ pub fn a_former_leader_does_not_reject_proposals_that_it_has_appended() {
 /// wake that would end the batch.
 #[test]
 pub fn an_overdue_batch_is_not_retransmitted_in_the_next_ballot() {
-    let mut lab = Lab::new(3);
-    let leader = lab.elect();
+    let (mut lab, leader) = Lab::with_leader(3);
     let [follower, _] = others(leader);
     lab.pass(ELECTION);
     lab.net.lose(|_, _, message| matches!(message.body, Body::Forwarded { .. }));

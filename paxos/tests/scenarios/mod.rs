@@ -75,8 +75,7 @@ pub fn a_lost_message_of_any_kind_is_repaired() {
 pub fn followers_with_clients_learn_of_commits_immediately() {
     let soon = Duration::from_millis(10); // a heartbeat comes every 50
     for command in [Command::Read, Command::Propose(Bytes::from_static(b"x"))] {
-        let mut lab = Lab::new(3);
-        let leader = lab.elect();
+        let (mut lab, leader) = Lab::with_leader(3);
         let follower = if leader == id(1) { id(2) } else { id(1) };
         lab.pass(40 * ELECTION);
         lab.propose(leader, "w");
@@ -94,8 +93,7 @@ pub fn followers_with_clients_learn_of_commits_immediately() {
 /// A promise that arrives after the leader has continued must not revert committed entries.
 #[test]
 pub fn a_late_promise_lowers_nothing() {
-    let mut lab = Lab::new(3);
-    let first = lab.elect();
+    let (mut lab, first) = Lab::with_leader(3);
     lab.propose(first, "a");
     lab.pass(ELECTION);
     lab.crash(first);
@@ -205,8 +203,7 @@ pub fn compacted_entries_are_not_decided_again() {
 /// A node that reaches no leader fetches what is committed from its neighbors.
 #[test]
 pub fn a_node_cut_off_from_the_leader_catches_up_through_others() {
-    let mut lab = Lab::new(3);
-    let leader = lab.elect();
+    let (mut lab, leader) = Lab::with_leader(3);
     let [relay, far] = match leader.0 {
         1 => [2, 3],
         2 => [1, 3],
@@ -256,8 +253,7 @@ pub fn the_new_voters_can_go_on_without_the_old_ones() {
         lab.crash(node);
     }
     for node in [4, 5, 6].map(id) {
-        lab.crash(node);
-        lab.start(node);
+        lab.restart(node);
     }
     lab.pass(10 * ELECTION);
     let leader = lab.leader().expect("one of the new voters leads");
@@ -470,8 +466,7 @@ pub fn a_snapshot_keeps_the_votes_above_it() {
     }
     lab.pass(ELECTION / 10);
     for node in [1, 2, 3].map(id) {
-        lab.crash(node);
-        lab.start(node);
+        lab.restart(node);
     }
     lab.elect();
     lab.pass(ELECTION);
@@ -483,8 +478,7 @@ pub fn a_snapshot_keeps_the_votes_above_it() {
 
 #[test]
 pub fn messages_of_non_members_and_of_absurd_ballots_are_counted_and_ignored() {
-    let mut lab = Lab::new(3);
-    let leader = lab.elect();
+    let (mut lab, leader) = Lab::with_leader(3);
     let before = lab.status(leader);
     for (_, mut message) in samples::messages() {
         message.epoch = Index::ZERO;
@@ -512,8 +506,7 @@ pub fn a_single_node_works_alone() {
 /// Without a quorum, what was never sent is rejected, and what may still be committed ends as unknown.
 #[test]
 pub fn outcomes_without_a_quorum_are_honest() {
-    let mut lab = Lab::new(3);
-    let leader = lab.elect();
+    let (mut lab, leader) = Lab::with_leader(3);
     lab.net.lose(|_, _, _| true);
     let [sent, read] = [lab.propose(leader, "a"), lab.net.submit(leader, Command::Read)];
     lab.pass(4 * ELECTION);

@@ -21,6 +21,10 @@ use super::{
     outcome,
 };
 
+/// The ballot that node 2 leads in most tests, and one of node 3 before it.
+const LEADER: Ballot = ballot(5, 2);
+const EARLIER: Ballot = ballot(1, 3);
+
 const fn ballot(round: u64, node: u64) -> Ballot {
     Ballot { round, node: id(node) }
 }
@@ -54,7 +58,7 @@ const fn fetch(after: u64) -> Body {
 
 /// A chunk of a snapshot up to an entry of ballot 5.2.
 fn chunk(last: u64, part: u32, parts: u32, bytes: usize) -> Body {
-    let last = LogId { ballot: ballot(5, 2), index: Index(last) };
+    let last = LogId { ballot: LEADER, index: Index(last) };
     let epoch = Epoch { since: Index::ZERO, voters: voters(&[1, 2, 3]).into() };
     Body::Part { last, epoch, part, parts, bytes: vec![0; bytes].into() }
 }
@@ -67,18 +71,24 @@ fn started() -> Lab {
 
 /// Node 2 leads ballot 5.2, and sends the uncommitted entry of ballot 1.3 that it has adopted.
 fn follow(lab: &mut Lab) {
-    let accept = Body::Accept { prev: LogId::ZERO, entries: entries(&[ballot(1, 3)]), found: Index(1) };
-    receive(lab, 2, ballot(5, 2), 0, accept);
+    let accept = Body::Accept { prev: LogId::ZERO, entries: entries(&[EARLIER]), found: Index(1) };
+    receive(lab, 2, LEADER, 0, accept);
     assert_eq!(lab.status(id(1)).last.index, Index(1));
+}
+
+fn following() -> Lab {
+    let mut lab = started();
+    follow(&mut lab);
+    lab
 }
 
 /// A candidate that must adopt the log of node 2, which is one entry of ballot 5.2.
 fn adopting() -> (Lab, Ballot) {
     let mut lab = started();
     lab.pass(2 * ELECTION);
-    receive(&mut lab, 2, ballot(5, 2), 0, Body::Answered { free: true });
+    receive(&mut lab, 2, LEADER, 0, Body::Answered { free: true });
     let own = lab.status(id(1)).ballot;
-    let vote = Vote { epoch: Index::ZERO, ballot: ballot(5, 2) };
+    let vote = Vote { epoch: Index::ZERO, ballot: LEADER };
     receive(&mut lab, 2, own, 0, Body::Promised { vote, last: Index(1) });
     (lab, own)
 }
@@ -90,8 +100,7 @@ fn fetched(ballots: &[Ballot]) -> Body {
 /// The leader was elected again, and may have adopted another log in between.
 #[test]
 pub fn a_commit_of_a_later_ballot_does_not_apply_to_the_present_log() {
-    let mut lab = started();
-    follow(&mut lab);
+    let mut lab = following();
     for (round, committed) in [(7, 0), (5, 1)] {
         receive(&mut lab, 2, ballot(round, 2), 1, Body::Commit);
         assert_eq!(lab.status(id(1)).committed, Index(committed));
@@ -101,9 +110,9 @@ pub fn a_commit_of_a_later_ballot_does_not_apply_to_the_present_log() {
 #[test]
 pub fn a_candidate_does_not_adopt_a_response_to_its_earlier_ballot() {
     let (mut lab, own) = adopting();
-    receive(&mut lab, 2, ballot(2, 1), 0, fetched(&[ballot(1, 3)]));
+    receive(&mut lab, 2, ballot(2, 1), 0, fetched(&[EARLIER]));
     assert_eq!(lab.status(id(1)).role, Role::Candidate);
-    receive(&mut lab, 2, own, 0, fetched(&[ballot(5, 2)]));
+    receive(&mut lab, 2, own, 0, fetched(&[LEADER]));
     assert_eq!(lab.status(id(1)).role, Role::Leader);
 }
 
@@ -111,10 +120,10 @@ pub fn a_candidate_does_not_adopt_a_response_to_its_earlier_ballot() {
 #[test]
 pub fn a_candidate_adopts_only_the_log_of_the_highest_vote() {
     let (mut lab, own) = adopting();
-    receive(&mut lab, 3, own, 0, fetched(&[ballot(1, 3)]));
+    receive(&mut lab, 3, own, 0, fetched(&[EARLIER]));
     assert_eq!(lab.status(id(1)).role, Role::Candidate);
-    receive(&mut lab, 2, own, 0, fetched(&[ballot(5, 2)]));
-    assert_eq!(lab.status(id(1)).last.ballot, ballot(5, 2));
+    receive(&mut lab, 2, own, 0, fetched(&[LEADER]));
+    assert_eq!(lab.status(id(1)).last.ballot, LEADER);
 }
 
 /// Node 1 wins a pre-vote with the help of node 2, which has promised `seen`. Returns the new ballot.
@@ -129,20 +138,20 @@ fn campaign(lab: &mut Lab, seen: Ballot) -> Ballot {
 #[test]
 pub fn a_higher_vote_outranks_a_longer_log_with_later_entries() {
     let mut lab = started();
-    let first = campaign(&mut lab, ballot(1, 3));
+    let first = campaign(&mut lab, EARLIER);
     receive(&mut lab, 2, first, 0, Body::Promised { vote: Vote::default(), last: Index::ZERO });
     lab.net.submit(id(1), Command::ProposeAll(vec!["b".into(); 3]));
     lab.pass(ELECTION / 100);
     assert_eq!(lab.status(id(1)).last, LogId { ballot: ballot(2, 1), index: Index(3) });
 
-    let second = campaign(&mut lab, ballot(5, 2));
-    let vote = Vote { epoch: Index::ZERO, ballot: ballot(5, 2) };
+    let second = campaign(&mut lab, LEADER);
+    let vote = Vote { epoch: Index::ZERO, ballot: LEADER };
     receive(&mut lab, 2, second, 0, Body::Promised { vote, last: Index(1) });
     assert_eq!(lab.status(id(1)).role, Role::Candidate);
 
-    receive(&mut lab, 2, second, 0, fetched(&[ballot(1, 3)]));
+    receive(&mut lab, 2, second, 0, fetched(&[EARLIER]));
     let status = lab.status(id(1));
-    assert_eq!(status.last, LogId { ballot: ballot(1, 3), index: Index(1) });
+    assert_eq!(status.last, LogId { ballot: EARLIER, index: Index(1) });
     assert_eq!(status.vote.ballot, ballot(6, 1));
     assert_eq!(status.committed, Index::ZERO);
 
@@ -158,11 +167,9 @@ pub fn a_higher_vote_outranks_a_longer_log_with_later_entries() {
 /// The example of a quorum read in `docs/design/log.md`.
 #[test]
 pub fn a_read_waits_for_the_highest_log_end_that_may_be_committed() {
-    let leader = ballot(5, 2);
-    for (promised, log_end, awaited) in [(leader, 0, 1), (leader, 3, 3), (ballot(1, 3), 3, 1)] {
-        let mut lab = started();
-        follow(&mut lab);
-        receive(&mut lab, 2, leader, 1, Body::Commit);
+    for (promised, log_end, awaited) in [(LEADER, 0, 1), (LEADER, 3, 3), (EARLIER, 3, 1)] {
+        let mut lab = following();
+        receive(&mut lab, 2, LEADER, 1, Body::Commit);
 
         let tag = lab.net.submit(id(1), Command::Read);
         lab.pass(ELECTION / 100);
@@ -171,8 +178,8 @@ pub fn a_read_waits_for_the_highest_log_end_that_may_be_committed() {
         assert_eq!(outcome(&lab, id(1), tag).is_some(), awaited == 1, "{promised}, up to {log_end}");
 
         let prev = lab.status(id(1)).last;
-        let accept = Body::Accept { prev, entries: entries(&[leader, leader]), found: Index(1) };
-        receive(&mut lab, 2, leader, 3, accept);
+        let accept = Body::Accept { prev, entries: entries(&[LEADER, LEADER]), found: Index(1) };
+        receive(&mut lab, 2, LEADER, 3, accept);
         let readable = Event::Readable { tag, index: Index(awaited) };
         assert!(lab.events(id(1)).contains(&readable), "{promised}, up to {log_end}");
     }
@@ -181,8 +188,8 @@ pub fn a_read_waits_for_the_highest_log_end_that_may_be_committed() {
 #[test]
 pub fn a_candidate_keeps_committed_entries_while_it_adopts_a_shorter_log() {
     let (mut lab, own) = adopting();
-    receive(&mut lab, 3, ballot(7, 3), 2, fetched(&[ballot(5, 2), ballot(7, 3)]));
-    receive(&mut lab, 2, own, 0, fetched(&[ballot(5, 2)]));
+    receive(&mut lab, 3, ballot(7, 3), 2, fetched(&[LEADER, ballot(7, 3)]));
+    receive(&mut lab, 2, own, 0, fetched(&[LEADER]));
     let status = lab.status(id(1));
     assert_eq!((status.role, status.last.index), (Role::Leader, Index(2)));
 }
@@ -195,10 +202,10 @@ pub fn a_read_waits_for_entries_that_an_earlier_ballot_may_have_committed() {
     follow(&mut lab);
     let read = lab.net.submit(id(1), Command::Read);
     lab.pass(ELECTION / 100);
-    receive(&mut lab, 3, ballot(1, 3), 1, Body::AnsweredRead { incarnation: 1, sequence: 1, upto: Index(1) });
+    receive(&mut lab, 3, EARLIER, 1, Body::AnsweredRead { incarnation: 1, sequence: 1, upto: Index(1) });
     lab.pass(ELECTION / 2);
     assert_eq!(outcome(&lab, id(1), read), None);
-    receive(&mut lab, 2, ballot(5, 2), 1, Body::Commit);
+    receive(&mut lab, 2, LEADER, 1, Body::Commit);
     assert_eq!(outcome(&lab, id(1), read), Some("readable"));
 }
 
@@ -208,11 +215,11 @@ pub fn a_node_confirms_no_committed_entry_that_is_not_on_its_disk() {
     let mut lab = started();
     lab.net.delay_disk(id(1), ELECTION / 10);
     follow(&mut lab);
-    receive(&mut lab, 2, ballot(5, 2), 1, Body::Commit);
+    receive(&mut lab, 2, LEADER, 1, Body::Commit);
     lab.allow(|_, _, _| false);
 
     for is_durable in [false, true] {
-        receive(&mut lab, 3, ballot(5, 2), 1, fetch(1));
+        receive(&mut lab, 3, LEADER, 1, fetch(1));
         let sent = lab.net.lost();
         assert_eq!(
             sent.iter().any(|(_, _, message)| matches!(message.body, Body::Fetched { .. })),
@@ -224,10 +231,9 @@ pub fn a_node_confirms_no_committed_entry_that_is_not_on_its_disk() {
 
 fn in_the_second_epoch() -> Lab {
     let mut lab = started();
-    let leader = ballot(5, 2);
-    let change = Entry { ballot: leader, payload: Payload::Voters(voters(&[1, 2]).into()) };
+    let change = Entry { ballot: LEADER, payload: Payload::Voters(voters(&[1, 2]).into()) };
     let entries = [change].into_iter().collect();
-    receive(&mut lab, 2, leader, 1, Body::Accept { prev: LogId::ZERO, entries, found: Index::ZERO });
+    receive(&mut lab, 2, LEADER, 1, Body::Accept { prev: LogId::ZERO, entries, found: Index::ZERO });
     assert_eq!(lab.status(id(1)).epoch, Index(1));
     lab
 }
@@ -251,32 +257,31 @@ pub fn forwarding_works_with_an_endless_election_timeout() {
 
 #[test]
 pub fn an_ignored_message_changes_only_its_counter() {
-    let leader = ballot(5, 2);
     let none = Counters::default();
-    let large = Entry { ballot: leader, payload: Payload::Data(vec![0; 2 << 20].into()) };
+    let large = Entry { ballot: LEADER, payload: Payload::Data(vec![0; 2 << 20].into()) };
     let large = Entries::from(vec![large]);
-    let forward = Body::Forward { incarnation: 1, sequence: 1, entries: entries(&[leader]) };
+    let forward = Body::Forward { incarnation: 1, sequence: 1, entries: entries(&[LEADER]) };
     let forwarded = Body::Forwarded { incarnation: 1, sequence: 1, first: None };
-    let end = LogId { ballot: leader, index: Index::END.previous() };
+    let end = LogId { ballot: LEADER, index: Index::END.previous() };
 
     let nonsense = vec![
-        (2, message(leader, 1, Body::Accept { prev: LogId::ZERO, entries: large.clone(), found: Index(1) })),
-        (2, message(leader, 1, accept_after(end, leader))),
-        (3, message(leader, 1, Body::Fetched { prev: LogId::ZERO, entries: large })),
-        (3, message(leader, 5, chunk(5, 0, 1, 2 << 20))),
-        (3, message(leader, 5, chunk(5, 1, 1, 1))),
-        (3, message(leader, 3 << 62, chunk(3 << 62, 0, 1, 1))),
+        (2, message(LEADER, 1, Body::Accept { prev: LogId::ZERO, entries: large.clone(), found: Index(1) })),
+        (2, message(LEADER, 1, accept_after(end, LEADER))),
+        (3, message(LEADER, 1, Body::Fetched { prev: LogId::ZERO, entries: large })),
+        (3, message(LEADER, 5, chunk(5, 0, 1, 2 << 20))),
+        (3, message(LEADER, 5, chunk(5, 1, 1, 1))),
+        (3, message(LEADER, 3 << 62, chunk(3 << 62, 0, 1, 1))),
     ];
     let stale = vec![
         (3, message(ballot(4, 3), 1, Body::Prepare)),
         (3, message(ballot(6, 2), 1, Body::Prepare)),
         (3, message(ballot(4, 1), 1, forward)),
-        (3, message(leader, 1, forwarded.clone())),
-        (3, message(leader, 1, fetched(&[ballot(1, 3), leader]))),
-        (3, message(leader, 1, fetched(&[ballot(1, 2)]))),
+        (3, message(LEADER, 1, forwarded.clone())),
+        (3, message(LEADER, 1, fetched(&[EARLIER, LEADER]))),
+        (3, message(LEADER, 1, fetched(&[ballot(1, 2)]))),
     ];
-    let strangers = vec![(9, message(leader, 1, forwarded.clone())), (9, message(leader, 1, Body::Nudge))];
-    let in_epoch_9 = |body| (3, Message { epoch: Index(9), ..message(leader, 9, body) });
+    let strangers = vec![(9, message(LEADER, 1, forwarded.clone())), (9, message(LEADER, 1, Body::Nudge))];
+    let in_epoch_9 = |body| (3, Message { epoch: Index(9), ..message(LEADER, 9, body) });
 
     for (counters, messages) in [
         (Counters { nonsense: 1, ..none }, nonsense),
@@ -286,9 +291,8 @@ pub fn an_ignored_message_changes_only_its_counter() {
         (Counters { sticky: 1, ..none }, vec![(3, message(ballot(6, 3), 1, Body::Prepare))]),
     ] {
         for (nth, (from, message)) in messages.into_iter().enumerate() {
-            let mut lab = started();
-            follow(&mut lab);
-            receive(&mut lab, 2, leader, 1, Body::Commit);
+            let mut lab = following();
+            receive(&mut lab, 2, LEADER, 1, Body::Commit);
             let before = lab.status(id(1));
 
             exchange(&mut lab, from, message);
@@ -300,11 +304,10 @@ pub fn an_ignored_message_changes_only_its_counter() {
 /// Otherwise the node with the longest of the random timeouts would delay each failover.
 #[test]
 pub fn a_follower_grants_a_pre_vote_once_its_leader_is_unresponsive_for_the_election_timeout() {
-    let mut lab = started();
-    follow(&mut lab);
+    let mut lab = following();
     lab.pass(ELECTION / 100 * 98);
     for free in [false, true] {
-        let responses = exchange(&mut lab, 3, message(ballot(5, 2), 0, Body::Ask));
+        let responses = exchange(&mut lab, 3, message(LEADER, 0, Body::Ask));
         assert!(responses.contains(&Body::Answered { free }), "{responses:?}");
     }
 }
@@ -315,7 +318,7 @@ pub fn a_leader_sends_no_more_than_its_window() {
         config.batch_entries_max = 1;
         config.inflight_bytes_max = entries(&[Ballot::ZERO; 2]).bytes_bound();
     });
-    let own = campaign(&mut lab, ballot(1, 3));
+    let own = campaign(&mut lab, EARLIER);
     receive(&mut lab, 2, own, 0, Body::Promised { vote: Vote::default(), last: Index::ZERO });
     for _ in 0..3 {
         lab.propose(id(1), "a");
@@ -334,19 +337,18 @@ pub fn a_leader_sends_no_more_than_its_window() {
 }
 
 fn heartbeat() -> Message {
-    message(ballot(5, 2), 0, Body::Accept { prev: LogId::ZERO, entries: Entries::new(), found: Index(1) })
+    message(LEADER, 0, Body::Accept { prev: LogId::ZERO, entries: Entries::new(), found: Index(1) })
 }
 
 #[test]
 pub fn a_read_asks_again_only_if_its_entries_are_overdue() {
     for (upto, pause, asks) in [(2, ELECTION / 2, true), (2, Duration::ZERO, false), (1, ELECTION / 2, false)]
     {
-        let mut lab = started();
-        follow(&mut lab);
+        let mut lab = following();
         lab.net.submit(id(1), Command::Read);
         lab.pass(ELECTION / 100);
         let response = Body::AnsweredRead { incarnation: 1, sequence: 1, upto: Index(upto) };
-        receive(&mut lab, 3, ballot(5, 2), 0, response);
+        receive(&mut lab, 3, LEADER, 0, response);
         lab.pass(pause);
 
         let sent = exchange(&mut lab, 2, heartbeat());
@@ -358,24 +360,17 @@ pub fn a_read_asks_again_only_if_its_entries_are_overdue() {
 #[test]
 pub fn a_large_batch_is_forwarded_again_unless_it_is_known_to_be_in_transit() {
     for (is_link_slow, has_keepalive) in [(false, false), (false, true), (true, false)] {
-        let mut lab = started();
-        follow(&mut lab);
+        let mut lab = following();
         if is_link_slow {
             lab.net.submit(id(1), Command::Propose(vec![7; 100_000].into()));
             lab.pass(ELECTION / 2);
-            receive(
-                &mut lab,
-                2,
-                ballot(5, 2),
-                0,
-                Body::Forwarded { incarnation: 1, sequence: 1, first: None },
-            );
+            receive(&mut lab, 2, LEADER, 0, Body::Forwarded { incarnation: 1, sequence: 1, first: None });
         }
 
         lab.net.submit(id(1), Command::Propose(vec![7; 100_000].into()));
         lab.pass(ELECTION / 3);
         if has_keepalive {
-            receive(&mut lab, 2, ballot(5, 2), 0, Body::Nudge);
+            receive(&mut lab, 2, LEADER, 0, Body::Nudge);
         }
 
         let sent = exchange(&mut lab, 2, heartbeat());
@@ -387,14 +382,13 @@ pub fn a_large_batch_is_forwarded_again_unless_it_is_known_to_be_in_transit() {
 /// The next leader may never fill that index.
 #[test]
 pub fn a_proposal_that_a_former_leader_has_not_replicated_ends_as_unknown_immediately() {
-    let mut lab = started();
-    follow(&mut lab);
+    let mut lab = following();
     let tag = lab.propose(id(1), "b");
     lab.pass(ELECTION / 100);
     exchange(&mut lab, 3, Message { ballot: ballot(6, 3), ..heartbeat() });
 
     let response = Body::Forwarded { incarnation: 1, sequence: 1, first: Some(Index(2)) };
-    receive(&mut lab, 2, ballot(5, 2), 0, response);
+    receive(&mut lab, 2, LEADER, 0, response);
     assert_eq!(outcome(&lab, id(1), tag), Some("unknown"));
 }
 
@@ -404,12 +398,11 @@ pub fn a_compaction_waits_for_committed_entries_but_not_for_uncommitted_ones() {
         config.log_bytes_max = entries(&[Ballot::ZERO; 4]).bytes_bound();
         config.batch_entries_max = 1;
     });
-    let leader = ballot(5, 2);
-    let accept = Body::Accept { prev: LogId::ZERO, entries: entries(&[leader; 8]), found: Index::ZERO };
-    receive(&mut lab, 2, leader, 3, accept);
+    let accept = Body::Accept { prev: LogId::ZERO, entries: entries(&[LEADER; 8]), found: Index::ZERO };
+    receive(&mut lab, 2, LEADER, 3, accept);
     assert!(lab.log(id(1)).should_compact());
 
-    lab.net.send(id(2), id(1), message(leader, 8, Body::Commit));
+    lab.net.send(id(2), id(1), message(LEADER, 8, Body::Commit));
     lab.net.next_event(ELECTION);
     assert!(!lab.log(id(1)).should_compact(), "half of the log is about to be delivered");
 }
@@ -417,12 +410,12 @@ pub fn a_compaction_waits_for_committed_entries_but_not_for_uncommitted_ones() {
 #[test]
 pub fn a_candidate_retransmits_its_requests_and_compares_only_with_the_log_that_it_adopts() {
     let mut lab = started();
-    let own = campaign(&mut lab, ballot(5, 2));
+    let own = campaign(&mut lab, LEADER);
     lab.net.lost();
     lab.pass(ELECTION / 5);
     assert!(lab.net.lost().iter().any(|(_, _, message)| message.body == Body::Prepare));
 
-    let vote = Vote { epoch: Index::ZERO, ballot: ballot(5, 2) };
+    let vote = Vote { epoch: Index::ZERO, ballot: LEADER };
     receive(&mut lab, 2, own, 0, Body::Promised { vote, last: Index(2) });
     assert_eq!(exchange(&mut lab, 2, message(own, 0, fetched(&[vote.ballot]))), [fetch(1)]);
     lab.pass(ELECTION / 2);
@@ -435,18 +428,17 @@ pub fn a_candidate_retransmits_its_requests_and_compares_only_with_the_log_that_
 #[test]
 pub fn only_a_request_of_an_earlier_epoch_gets_a_response() {
     let mut lab = in_the_second_epoch();
-    assert_eq!(exchange(&mut lab, 3, message(ballot(5, 2), 0, Body::Ask)), [Body::Nudge]);
-    assert_eq!(exchange(&mut lab, 3, message(ballot(5, 2), 0, Body::Nudge)), []);
+    assert_eq!(exchange(&mut lab, 3, message(LEADER, 0, Body::Ask)), [Body::Nudge]);
+    assert_eq!(exchange(&mut lab, 3, message(LEADER, 0, Body::Nudge)), []);
 }
 
 #[test]
 pub fn a_restarted_node_delivers_nothing_before_its_first_wake() {
-    let mut lab = started();
-    follow(&mut lab);
+    let mut lab = following();
     let image = lab.net.disk(id(1)).expect("its own records").clone();
     let mut log = Log::recover(Config::new(id(1), voters(&[1, 2, 3])), image, 0, Time::ZERO).expect("valid");
 
-    let message = message(ballot(5, 2), 2, fetched(&[ballot(1, 3), ballot(5, 2)]));
+    let message = message(LEADER, 2, fetched(&[EARLIER, LEADER]));
     log.receive(Time::ZERO, id(2), message, &mut Outbox::new());
     assert_eq!((log.status().committed, log.status().delivered), (Index(2), Index::ZERO));
 }
@@ -457,8 +449,8 @@ pub fn a_compaction_frees_the_voters_of_earlier_epochs() {
     let earlier = Arc::new(voters(&[1, 2]));
     let changes = [earlier.clone(), voters(&[1, 2, 4]).into()];
     let entries =
-        changes.into_iter().map(|voters| Entry { ballot: ballot(5, 2), payload: Payload::Voters(voters) });
-    receive(&mut lab, 2, ballot(5, 2), 2, Body::Fetched { prev: LogId::ZERO, entries: entries.collect() });
+        changes.into_iter().map(|voters| Entry { ballot: LEADER, payload: Payload::Voters(voters) });
+    receive(&mut lab, 2, LEADER, 2, Body::Fetched { prev: LogId::ZERO, entries: entries.collect() });
     lab.compact(id(1), vec!["state".into()]);
     lab.pass(ELECTION / 100);
 
@@ -471,16 +463,15 @@ pub fn a_compaction_frees_the_voters_of_earlier_epochs() {
 
 #[test]
 pub fn a_waiting_change_does_not_affect_the_nudges_of_voters_and_strangers() {
-    let mut lab = started();
-    follow(&mut lab);
+    let mut lab = following();
     lab.change_when_ready(id(1), &[1, 2, 3, 4]);
 
     for (from, strangers) in [(4, 0), (9, 1)] {
-        receive(&mut lab, from, ballot(5, 2), 0, Body::Nudge);
+        receive(&mut lab, from, LEADER, 0, Body::Nudge);
         assert_eq!(lab.status(id(1)).counters.strangers, strangers);
     }
 
-    let from_a_later_epoch = Message { epoch: Index(9), ..message(ballot(5, 2), 9, Body::Nudge) };
+    let from_a_later_epoch = Message { epoch: Index(9), ..message(LEADER, 9, Body::Nudge) };
     assert_eq!(exchange(&mut lab, 3, from_a_later_epoch), [fetch(0)]);
 }
 
@@ -520,13 +511,13 @@ pub fn the_digest_covers_commands_acknowledgements_and_transfers() {
             }
         },
         |lab, _, node| {
-            receive(lab, 2, ballot(5, 2), 0, heartbeat().body);
+            receive(lab, 2, LEADER, 0, heartbeat().body);
             lab.net.submit(id(1), Command::Propose(node.to_string().into()));
         },
         |lab, _, node| {
-            receive(lab, 2, ballot(5, 2), 0, heartbeat().body);
-            receive(lab, 2, ballot(5, 2), 9, chunk(9, 0, 1, 1));
-            receive(lab, node, ballot(5, 2), 0, fetch(0));
+            receive(lab, 2, LEADER, 0, heartbeat().body);
+            receive(lab, 2, LEADER, 9, chunk(9, 0, 1, 1));
+            receive(lab, node, LEADER, 0, fetch(0));
         },
         |lab, own, node| {
             lab.net.submit(id(1), Command::ChangeVoters(voters(&[1, 2, 3, 4])));

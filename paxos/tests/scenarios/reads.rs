@@ -13,8 +13,7 @@ use super::{
 /// A leader that does not know yet that it is deposed reports entries that will never be committed.
 #[test]
 pub fn a_read_does_not_wait_for_the_entries_of_a_deposed_leader() {
-    let mut lab = Lab::new(3);
-    let old = lab.elect();
+    let (mut lab, old) = Lab::with_leader(3);
     let is_old = move |from, to| from == old || to == old;
     lab.net.lose(move |from, to, _| is_old(from, to));
     lab.propose(old, "lost");
@@ -35,8 +34,7 @@ pub fn a_read_does_not_wait_for_the_entries_of_a_deposed_leader() {
 
 #[test]
 pub fn a_single_read_leaves_no_wake_due() {
-    let mut lab = Lab::new(3);
-    let leader = lab.elect();
+    let (mut lab, leader) = Lab::with_leader(3);
     lab.propose(leader, "a");
 
     for reader in [1, 2, 3].map(id) {
@@ -64,8 +62,7 @@ pub fn a_read_does_not_wait_for_the_query_of_an_expired_one() {
 
 #[test]
 pub fn a_leader_that_steps_down_repeats_its_query_immediately() {
-    let mut lab = Lab::new(3);
-    let leader = lab.elect();
+    let (mut lab, leader) = Lab::with_leader(3);
     lab.allow(|_, _, _| false);
     let tag = lab.net.submit(leader, Command::Read);
     lab.pass(ELECTION / 20);
@@ -81,8 +78,7 @@ pub fn a_leader_that_steps_down_repeats_its_query_immediately() {
 #[test]
 pub fn a_read_on_the_leader_broadcasts_its_commit_index() {
     const HOP: Duration = Duration::from_micros(10);
-    let mut lab = Lab::new(3);
-    let leader = lab.elect();
+    let (mut lab, leader) = Lab::with_leader(3);
     lab.pass(20 * ELECTION); // a new leader broadcasts each commit
     lab.net.delay(|_, _, _| HOP);
     for node in [1, 2, 3].map(id) {

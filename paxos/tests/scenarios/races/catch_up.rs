@@ -9,14 +9,13 @@ use super::{
         lab::{ELECTION, Lab, id, others, voters},
         outcome,
     },
-    accept_after, ballot, chunk, entries, exchange, fetch, fetched, follow, in_the_second_epoch, message,
-    receive, started,
+    EARLIER, LEADER, accept_after, ballot, chunk, entries, exchange, fetch, fetched, following,
+    in_the_second_epoch, message, receive, started,
 };
 
 #[test]
 pub fn a_snapshot_of_entries_that_are_not_delivered_is_rejected() {
-    let mut lab = started();
-    follow(&mut lab);
+    let mut lab = following();
     let tag = lab.net.submit(id(1), Command::Compact { upto: Index(1), parts: vec!["state".into()] });
     lab.pass(ELECTION / 100);
     assert_eq!(outcome(&lab, id(1), tag), Some("refused"));
@@ -26,13 +25,12 @@ pub fn a_snapshot_of_entries_that_are_not_delivered_is_rejected() {
 #[test]
 pub fn a_snapshot_that_ends_before_its_epoch_is_ignored() {
     let mut lab = started();
-    let last = LogId { ballot: ballot(5, 2), index: Index(1) };
+    let last = LogId { ballot: LEADER, index: Index(1) };
     let epoch = Epoch { since: Index(2), voters: voters(&[1, 2, 3]).into() };
     receive(&mut lab, 2, last.ballot, 1, Body::Part { last, epoch, part: 0, parts: 1, bytes: "a".into() });
     let counters = lab.status(id(1)).counters;
 
-    lab.crash(id(1));
-    lab.start(id(1));
+    lab.restart(id(1));
     assert_eq!(counters.nonsense, 1);
 }
 
@@ -40,12 +38,11 @@ pub fn a_snapshot_that_ends_before_its_epoch_is_ignored() {
 #[test]
 pub fn a_snapshot_of_an_earlier_epoch_is_ignored() {
     let mut lab = in_the_second_epoch();
-    lab.net.send(id(2), id(1), Message { epoch: Index(1), ..message(ballot(5, 2), 5, chunk(5, 0, 1, 1)) });
+    lab.net.send(id(2), id(1), Message { epoch: Index(1), ..message(LEADER, 5, chunk(5, 0, 1, 1)) });
     lab.pass(ELECTION / 10);
     assert_eq!(lab.status(id(1)).counters.nonsense, 1);
 
-    lab.crash(id(1));
-    lab.start(id(1));
+    lab.restart(id(1));
     assert_eq!(lab.status(id(1)).epoch, Index(1));
 }
 
@@ -53,14 +50,13 @@ pub fn a_snapshot_of_an_earlier_epoch_is_ignored() {
 pub fn a_transfer_that_has_waited_for_its_snapshot_needs_no_second_request() {
     let mut lab = Lab::with(&[1], &[1, 2, 3], |config| config.log_keep_entries = 0);
     lab.pass(ELECTION / 100);
-    let leader = ballot(5, 2);
-    let accept = Body::Accept { prev: LogId::ZERO, entries: entries(&[leader]), found: Index::ZERO };
-    receive(&mut lab, 2, leader, 1, accept);
+    let accept = Body::Accept { prev: LogId::ZERO, entries: entries(&[LEADER]), found: Index::ZERO };
+    receive(&mut lab, 2, LEADER, 1, accept);
 
     lab.allow(|_, _, _| false);
     lab.net.delay_disk(id(1), ELECTION / 10);
     lab.compact(id(1), vec!["a".into()]);
-    receive(&mut lab, 3, leader, 0, fetch(0));
+    receive(&mut lab, 3, LEADER, 0, fetch(0));
     lab.pass(ELECTION / 2);
     assert!(lab.net.lost().iter().any(|(_, _, message)| matches!(message.body, Body::Part { .. })));
 }
@@ -70,17 +66,16 @@ pub fn a_transfer_that_has_waited_for_its_snapshot_needs_no_second_request() {
 pub fn a_transfer_that_has_waited_for_its_snapshot_also_waits_for_the_epoch() {
     let mut lab = Lab::with(&[1], &[1, 2, 3], |config| config.log_keep_entries = 0);
     lab.pass(ELECTION / 100);
-    let leader = ballot(5, 2);
     let payloads = [Payload::Data("a".into()), Payload::Voters(voters(&[1, 2]).into())];
-    let entries = payloads.into_iter().map(|payload| Entry { ballot: leader, payload }).collect();
-    receive(&mut lab, 2, leader, 1, Body::Accept { prev: LogId::ZERO, entries, found: Index::ZERO });
+    let entries = payloads.into_iter().map(|payload| Entry { ballot: LEADER, payload }).collect();
+    receive(&mut lab, 2, LEADER, 1, Body::Accept { prev: LogId::ZERO, entries, found: Index::ZERO });
 
     lab.allow(|_, _, _| false);
     lab.net.delay_disk(id(1), ELECTION / 10);
     lab.compact(id(1), vec!["a".into()]);
-    receive(&mut lab, 3, leader, 0, fetch(0));
+    receive(&mut lab, 3, LEADER, 0, fetch(0));
     lab.pass(ELECTION / 20);
-    receive(&mut lab, 2, leader, 2, Body::Commit);
+    receive(&mut lab, 2, LEADER, 2, Body::Commit);
     lab.pass(ELECTION / 20);
 
     let disk = lab.net.disk(id(1)).expect("its own records");
@@ -90,14 +85,12 @@ pub fn a_transfer_that_has_waited_for_its_snapshot_also_waits_for_the_epoch() {
 
 #[test]
 pub fn an_early_accept_is_written_once_the_missing_one_arrives() {
-    let mut lab = started();
-    follow(&mut lab);
-    let leader = ballot(5, 2);
-    receive(&mut lab, 2, leader, 3, accept_after(LogId { ballot: leader, index: Index(2) }, leader));
+    let mut lab = following();
+    receive(&mut lab, 2, LEADER, 3, accept_after(LogId { ballot: LEADER, index: Index(2) }, LEADER));
     assert_eq!(lab.status(id(1)).last.index, Index(1));
     assert_eq!(lab.status(id(1)).committed, Index(1), "or a full log could never be compacted");
 
-    receive(&mut lab, 2, leader, 3, accept_after(LogId { ballot: ballot(1, 3), index: Index(1) }, leader));
+    receive(&mut lab, 2, LEADER, 3, accept_after(LogId { ballot: EARLIER, index: Index(1) }, LEADER));
     assert_eq!(lab.status(id(1)).committed, Index(3));
 }
 
@@ -112,8 +105,7 @@ pub fn a_leader_resends_for_a_range_or_for_a_fetch_without_the_mark() {
         (Body::Fetch { after, held: None }, true),
     ];
     for (body, is_resent) in requests {
-        let mut lab = Lab::new(3);
-        let leader = lab.elect();
+        let (mut lab, leader) = Lab::with_leader(3);
         while lab.status(leader).committed < after {
             lab.propose(leader, "arrives");
             lab.pass(ELECTION);
@@ -138,18 +130,10 @@ pub fn a_leader_resends_for_a_range_or_for_a_fetch_without_the_mark() {
 /// The next leader has adopted the entry 2, but not the entry 3.
 #[test]
 pub fn the_early_accepts_of_a_past_leader_are_dropped() {
-    let mut lab = started();
-    follow(&mut lab);
-    let past = ballot(5, 2);
-    receive(&mut lab, 2, past, 0, accept_after(LogId { ballot: past, index: Index(2) }, past));
+    let mut lab = following();
+    receive(&mut lab, 2, LEADER, 0, accept_after(LogId { ballot: LEADER, index: Index(2) }, LEADER));
 
-    receive(
-        &mut lab,
-        3,
-        ballot(6, 3),
-        3,
-        accept_after(LogId { ballot: ballot(1, 3), index: Index(1) }, past),
-    );
+    receive(&mut lab, 3, ballot(6, 3), 3, accept_after(LogId { ballot: EARLIER, index: Index(1) }, LEADER));
     assert_eq!(lab.status(id(1)).last.index, Index(2));
     assert_eq!(lab.status(id(1)).committed, Index(2));
 }
@@ -161,12 +145,11 @@ pub fn a_full_log_fetches_nothing() {
     lab.pass(ELECTION / 100);
     lab.net.lose(|_, _, _| true);
 
-    let leader = ballot(5, 2);
-    let entry = Entry { ballot: leader, payload: Payload::Data(vec![7; 1_000_000].into()) };
+    let entry = Entry { ballot: LEADER, payload: Payload::Data(vec![7; 1_000_000].into()) };
     for index in 0..10 {
-        let prev = if index == 0 { LogId::ZERO } else { LogId { ballot: leader, index: Index(index) } };
+        let prev = if index == 0 { LogId::ZERO } else { LogId { ballot: LEADER, index: Index(index) } };
         let entries = Entries::from(vec![entry.clone()]);
-        receive(&mut lab, 2, leader, 0, Body::Accept { prev, entries, found: Index::ZERO });
+        receive(&mut lab, 2, LEADER, 0, Body::Accept { prev, entries, found: Index::ZERO });
     }
     lab.pass(ELECTION / 10);
 
@@ -178,47 +161,43 @@ pub fn a_full_log_fetches_nothing() {
 /// Its uncommitted entry is known to match only the log of its leader, node 2.
 #[test]
 pub fn a_follower_responds_once_and_fetches_only_what_it_lacks() {
-    let leader = ballot(5, 2);
-    let vote = Vote { epoch: Index::ZERO, ballot: leader };
-    let held = LogId { ballot: ballot(1, 3), index: Index(1) };
+    let vote = Vote { epoch: Index::ZERO, ballot: LEADER };
+    let held = LogId { ballot: EARLIER, index: Index(1) };
     for (from, epoch, request, response) in [
         (2, 0, Body::Prepare, Some(Body::Promised { vote, last: Index(1) })),
         (2, 0, Body::Ask, Some(Body::Answered { free: true })),
         (3, 0, Body::Ask, Some(Body::Answered { free: false })),
-        (2, 0, accept_after(held, leader), Some(Body::Accepted { upto: Index(2) })),
-        (2, 0, accept_after(LogId { ballot: leader, ..held }, leader), Some(fetch(1))),
+        (2, 0, accept_after(held, LEADER), Some(Body::Accepted { upto: Index(2) })),
+        (2, 0, accept_after(LogId { ballot: LEADER, ..held }, LEADER), Some(fetch(1))),
         (3, 0, fetch(9), None),
         (3, 9, Body::Fetch { after: Index(9), held: Some((LogId::ZERO, 0)) }, Some(fetch(0))),
     ] {
-        let mut lab = started();
-        follow(&mut lab);
-        let request = Message { epoch: Index(epoch), ..message(leader, 9, request) };
+        let mut lab = following();
+        let request = Message { epoch: Index(epoch), ..message(LEADER, 9, request) };
         assert_eq!(exchange(&mut lab, from, request.clone()), response.as_slice(), "{request:?}");
     }
 }
 
 #[test]
 pub fn a_node_without_a_leader_fetches_from_one_node_at_a_time() {
-    let old = ballot(1, 3);
     let mut lab = Lab::with(&[1], &[1, 2, 3], |config| config.election_timeout = 10 * ELECTION);
     for (pause, from, committed, body, expected, why) in [
         (Duration::ZERO, 2, 0, Body::Nudge, None, "node 2 has nothing new"),
         (Duration::ZERO, 2, 9, Body::Nudge, Some(fetch(0)), "node 2 is ahead"),
         (Duration::ZERO, 2, 9, Body::Nudge, None, "the response is not overdue"),
-        (Duration::ZERO, 2, 9, fetched(&[old]), Some(fetch(1)), "node 2 has more"),
+        (Duration::ZERO, 2, 9, fetched(&[EARLIER]), Some(fetch(1)), "node 2 has more"),
         (Duration::ZERO, 3, 9, Body::Nudge, None, "node 2 is sending"),
-        (ELECTION, 2, 9, fetched(&[old]), Some(fetch(1)), "the response is overdue"),
+        (ELECTION, 2, 9, fetched(&[EARLIER]), Some(fetch(1)), "the response is overdue"),
         (Duration::ZERO, 3, 9, Body::Nudge, Some(fetch(1)), "a duplicate is no progress"),
     ] {
         lab.pass(pause);
-        assert_eq!(exchange(&mut lab, from, message(old, committed, body)), expected.as_slice(), "{why}");
+        assert_eq!(exchange(&mut lab, from, message(EARLIER, committed, body)), expected.as_slice(), "{why}");
     }
 }
 
 /// Node 2 has sent two of three chunks, an election timeout apart. Then a snapshot of one chunk arrives.
 #[test]
 pub fn a_transfer_is_replaced_only_if_its_sender_is_unresponsive_or_has_dropped_a_snapshot() {
-    let leader = ballot(5, 2);
     for (second, pause, from, last, installs) in [
         (chunk(5, 1, 3, 1), 2 * ELECTION, 3, 7, 0),
         (chunk(5, 1, 3, 1), 3 * ELECTION, 3, 7, 1),
@@ -227,12 +206,12 @@ pub fn a_transfer_is_replaced_only_if_its_sender_is_unresponsive_or_has_dropped_
         (chunk(6, 0, 3, 1), Duration::ZERO, 3, 7, 1),
     ] {
         let mut lab = started();
-        receive(&mut lab, 2, leader, 9, chunk(5, 0, 3, 1));
+        receive(&mut lab, 2, LEADER, 9, chunk(5, 0, 3, 1));
         lab.pass(ELECTION);
-        receive(&mut lab, 2, leader, 9, second);
+        receive(&mut lab, 2, LEADER, 9, second);
         lab.pass(pause);
 
-        receive(&mut lab, from, leader, 9, chunk(last, 0, 1, 1));
+        receive(&mut lab, from, LEADER, 9, chunk(last, 0, 1, 1));
         assert_eq!(lab.status(id(1)).counters.installs, installs, "{last} from {from} after {pause:?}");
     }
 }
@@ -241,9 +220,9 @@ pub fn a_transfer_is_replaced_only_if_its_sender_is_unresponsive_or_has_dropped_
 #[test]
 pub fn a_joining_node_reports_that_it_lacks_the_requested_entries() {
     let mut lab = Lab::with(&[1], &[2, 3], |_| {});
-    receive(&mut lab, 2, ballot(5, 2), 1, fetched(&[ballot(5, 2)]));
+    receive(&mut lab, 2, LEADER, 1, fetched(&[LEADER]));
     for after in 0..3 {
-        let responses = exchange(&mut lab, 3, message(ballot(5, 2), 2, fetch(after)));
+        let responses = exchange(&mut lab, 3, message(LEADER, 2, fetch(after)));
         assert_eq!(responses.contains(&Body::Nudge), after > 1, "after {after}");
     }
 }
@@ -251,12 +230,11 @@ pub fn a_joining_node_reports_that_it_lacks_the_requested_entries() {
 #[test]
 pub fn an_installed_snapshot_keeps_a_later_membership_change() {
     let mut lab = started();
-    let leader = ballot(5, 2);
     let payloads = [Payload::Data("a".into()), Payload::Voters(voters(&[1, 2]).into())];
-    let entries = payloads.into_iter().map(|payload| Entry { ballot: leader, payload }).collect();
-    receive(&mut lab, 2, leader, 0, Body::Accept { prev: LogId::ZERO, entries, found: Index::ZERO });
-    receive(&mut lab, 3, leader, 1, chunk(1, 0, 1, 1));
-    receive(&mut lab, 2, leader, 2, Body::Commit);
+    let entries = payloads.into_iter().map(|payload| Entry { ballot: LEADER, payload }).collect();
+    receive(&mut lab, 2, LEADER, 0, Body::Accept { prev: LogId::ZERO, entries, found: Index::ZERO });
+    receive(&mut lab, 3, LEADER, 1, chunk(1, 0, 1, 1));
+    receive(&mut lab, 2, LEADER, 2, Body::Commit);
     assert_eq!(*lab.log(id(1)).voters(), voters(&[1, 2]));
 }
 
@@ -265,7 +243,7 @@ pub fn an_installed_snapshot_keeps_a_later_membership_change() {
 pub fn a_joining_node_retransmits_its_request_before_an_election_timeout() {
     for parts in [1, 2] {
         let mut lab = Lab::with(&[1], &[2, 3], |_| {});
-        exchange(&mut lab, 2, message(ballot(5, 2), 9, chunk(5, 0, parts, 1)));
+        exchange(&mut lab, 2, message(LEADER, 9, chunk(5, 0, parts, 1)));
         lab.pass(ELECTION / 2);
         assert!(matches!(lab.net.lost()[..], [(_, _, Message { body: Body::Fetch { .. }, .. })]), "{parts}");
     }
@@ -275,13 +253,12 @@ pub fn a_joining_node_retransmits_its_request_before_an_election_timeout() {
 #[test]
 pub fn a_full_log_reports_a_gap_until_it_has_rejected_entries() {
     let mut lab = Lab::with(&[1], &[1, 2, 3], |config| config.log_bytes_max = 1_000);
-    let leader = ballot(5, 2);
     let entries =
-        Entries::from(vec![Entry { ballot: leader, payload: Payload::Data(vec![7; 900].into()) }; 3]);
-    receive(&mut lab, 2, leader, 0, Body::Accept { prev: LogId::ZERO, entries, found: Index::ZERO });
+        Entries::from(vec![Entry { ballot: LEADER, payload: Payload::Data(vec![7; 900].into()) }; 3]);
+    receive(&mut lab, 2, LEADER, 0, Body::Accept { prev: LogId::ZERO, entries, found: Index::ZERO });
 
     lab.allow(|_, _, _| false);
-    receive(&mut lab, 2, leader, 3, accept_after(LogId { ballot: leader, index: Index(4) }, leader));
+    receive(&mut lab, 2, LEADER, 3, accept_after(LogId { ballot: LEADER, index: Index(4) }, LEADER));
     let report = lab.intercept(1, 2, |body| matches!(body, Body::AnsweredRead { .. }));
     assert_eq!(report.body, Body::AnsweredRead { incarnation: 3, sequence: u64::MAX - 1, upto: Index(4) });
 }
@@ -289,10 +266,9 @@ pub fn a_full_log_reports_a_gap_until_it_has_rejected_entries() {
 #[test]
 pub fn an_accept_that_overlaps_with_the_snapshot_extends_the_log() {
     let mut lab = started();
-    let leader = ballot(5, 2);
-    receive(&mut lab, 3, leader, 2, chunk(2, 0, 1, 1));
-    let accept = Body::Accept { prev: LogId::ZERO, entries: entries(&[leader; 3]), found: Index(1) };
-    receive(&mut lab, 2, leader, 2, accept);
+    receive(&mut lab, 3, LEADER, 2, chunk(2, 0, 1, 1));
+    let accept = Body::Accept { prev: LogId::ZERO, entries: entries(&[LEADER; 3]), found: Index(1) };
+    receive(&mut lab, 2, LEADER, 2, accept);
     assert_eq!(lab.status(id(1)).last.index, Index(3));
 }
 
@@ -301,12 +277,12 @@ pub fn an_accept_that_overlaps_with_the_snapshot_extends_the_log() {
 pub fn a_response_to_a_resumed_transfer_ends_where_the_first_one_would() {
     let [first, resumed] = [0, 3].map(|chunks| {
         let mut lab = Lab::with(&[1], &[1, 2, 3], |config| config.log_keep_entries = 0);
-        receive(&mut lab, 2, ballot(5, 2), 1, fetched(&[ballot(1, 3)]));
+        receive(&mut lab, 2, LEADER, 1, fetched(&[EARLIER]));
         lab.compact(id(1), vec!["chunk".into(); 100]);
         lab.pass(ELECTION / 100);
 
         let held = Some((lab.status(id(1)).snapshot, chunks));
-        exchange(&mut lab, 3, message(ballot(5, 2), 0, Body::Fetch { after: Index::ZERO, held }))
+        exchange(&mut lab, 3, message(LEADER, 0, Body::Fetch { after: Index::ZERO, held }))
     });
     assert_eq!(resumed, first[3..]);
 }
