@@ -128,3 +128,36 @@ impl FromStr for Index {
         text.parse().map(Self)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use quorate_machine::{Durable, Machine, NodeId, Outbox, Time};
+    use quorate_quorum::Voters;
+
+    use super::*;
+    use crate::{Body, Config, Image, Message, Raft, node::Builder};
+
+    fn config(voters: u64) -> Config {
+        Config::new(NodeId(1), Voters::majority((1..=voters).map(NodeId)).unwrap())
+    }
+
+    #[test]
+    fn a_received_snapshot_must_end_below_the_limit() {
+        for (index, is_ignored) in [(Index::SNAPSHOT_END.previous(), false), (Index::SNAPSHOT_END, true)] {
+            let last = LogId { term: Term(1), index };
+            let body = Body::Snapshot { last, part: 0, parts: 2, bytes: "chunk".into(), round: 0 };
+            let mut node = Raft::recover(config(2), Image::default(), 1, Time::ZERO).unwrap();
+            node.receive(Time::ZERO, NodeId(2), Message { term: Term(1), body }, &mut Outbox::new());
+            assert_eq!(node.last_ignored().is_some(), is_ignored, "a snapshot up to {index}");
+        }
+    }
+
+    #[test]
+    fn a_log_begins_in_the_lower_half_of_the_indices() {
+        let bootstrap = |index| Builder::from(config(1)).bootstrap(LogId { term: Term(1), index }, "state");
+        let middle = Index(u64::MAX / 2);
+        assert!(bootstrap(middle).is_ok());
+        assert!(bootstrap(middle.next()).is_err());
+        assert!(middle < Index::SNAPSHOT_END && Index::SNAPSHOT_END < Index::END);
+    }
+}

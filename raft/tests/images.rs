@@ -69,64 +69,71 @@ pub(crate) fn the_checkpoint_of_a_compacted_log_without_a_snapshot_keeps_its_bas
 
         let mut replayed = Image::default();
         started.checkpoint(&mut |record| RaftNode::absorb(&mut replayed, record).unwrap());
-        assert_eq!(replayed, image);
+        assert_eq!(replayed, image, "with {entries} entries");
     }
 }
 
 /// Anywhere else, the record would discard entries or a snapshot without a state that replaces them.
 #[test]
 pub(crate) fn a_snapshot_without_chunks_can_only_begin_a_log() {
-    let record = |base, keep| Record::Snapshot { last: id(2, 20), parts: 0, base, keep };
+    let last = id(2, 20);
+    let record = |base, keep| Record::Snapshot { last, parts: 0, base, keep };
     let only_base = |base| Record::Snapshot { last: base, parts: 0, base, keep: false };
     let with_entries = Image { base: LogId::ZERO, ..image(None) };
     let mut with_snapshot = image(Some(id(2, 5)));
     with_snapshot.entries.clear();
 
-    for (mut image, record) in [
-        (with_entries, only_base(id(2, 20))),
-        (with_snapshot, only_base(id(2, 20))),
-        (Image::default(), record(id(2, 20), true)),
-        (Image::default(), record(id(2, 19), false)),
-        (Image::default(), only_base(id(2, 0))),
-        (Image::default(), only_base(id(2, u64::MAX))),
+    for (case, mut image, record) in [
+        ("after entries", with_entries, only_base(last)),
+        ("after a snapshot", with_snapshot, only_base(last)),
+        ("it keeps entries", Image::default(), record(last, true)),
+        ("its base is before its end", Image::default(), record(id(2, 19), false)),
+        ("at index 0", Image::default(), only_base(id(2, 0))),
+        ("at the last index", Image::default(), only_base(id(2, u64::MAX))),
     ] {
-        assert!(RaftNode::absorb(&mut image, record.clone()).is_err(), "{record:?} has led to {image:?}");
+        assert!(RaftNode::absorb(&mut image, record).is_err(), "{case}: {image:?}");
     }
 }
 
+/// Replays two records after a log that holds the entries 1 to 5 of term 2.
+fn replay(first: Record, second: Record) -> Result<(), RecoverError> {
+    let mut image = Image { base: LogId::ZERO, ..image(None) };
+    RaftNode::absorb(&mut image, first).unwrap();
+    RaftNode::absorb(&mut image, second)
+}
+
 #[test]
-fn a_record_that_does_not_follow_from_the_earlier_ones_is_rejected() {
+fn a_second_vote_in_a_term_and_an_entry_at_index_0_are_rejected() {
     let vote = |vote| Record::Vote { term: Term(3), vote };
-    let part = |last, part| Record::Part { last, part, bytes: "chunk".into() };
+    let second_vote = Err(RecoverError::Record(RecordError::SecondVote { term: Term(3) }));
+    assert_eq!(replay(vote(Some(A)), vote(Some(A))), Ok(()), "the same vote");
+    assert_eq!(replay(vote(Some(A)), vote(Some(B))), second_vote, "another vote");
+    assert_eq!(replay(vote(Some(A)), vote(None)), second_vote, "a withdrawn vote");
+
+    let append = Record::Append { first: Index::ZERO, entries: Entries::new(), committed: Index::ZERO };
+    let gap = RecordError::Gap { first: Index::ZERO, base: Index::ZERO, last: Index(5) };
+    assert_eq!(replay(vote(None), append), Err(RecoverError::Record(gap)));
+}
+
+#[test]
+fn a_snapshot_that_does_not_follow_from_the_earlier_records_is_rejected() {
+    let chunk = |last, part| Record::Part { last, part, bytes: "chunk".into() };
     let snapshot = |last, parts, base| Record::Snapshot { last, parts, base, keep: true };
-    let append = |first| Record::Append { first, entries: Entries::new(), committed: Index::ZERO };
     let out_of_order = |part| Err(RecordError::PartOutOfOrder { part, before: 1 });
     let unfit = |last: LogId| Err(RecordError::Unfit { last: last.index });
-    let last = id(2, 7);
-    let end = id(2, u64::MAX);
+    let [early, base, last, other, end] = [4, 5, 7, 8, u64::MAX].map(|index| id(2, index));
 
-    for (first, second, expected) in [
-        (vote(Some(A)), vote(Some(A)), Ok(())),
-        (vote(Some(A)), vote(Some(B)), Err(RecordError::SecondVote { term: Term(3) })),
-        (vote(Some(A)), vote(None), Err(RecordError::SecondVote { term: Term(3) })),
-        (
-            vote(None),
-            append(Index(0)),
-            Err(RecordError::Gap { first: Index(0), base: Index(0), last: Index(5) }),
-        ),
-        (part(last, 0), part(last, 2), out_of_order(2)),
-        (part(last, 0), part(id(2, 8), 1), out_of_order(1)),
-        (part(last, 0), snapshot(last, 1, id(2, 5)), Ok(())),
-        (part(last, 0), snapshot(last, 2, id(2, 5)), out_of_order(2)),
-        (part(last, 0), snapshot(id(2, 8), 1, id(2, 5)), out_of_order(1)),
-        (part(last, 0), snapshot(last, 1, id(1, 5)), unfit(last)),
-        (part(id(2, 4), 0), snapshot(id(2, 4), 1, id(2, 5)), unfit(id(2, 4))),
-        (part(end, 0), snapshot(end, 1, id(2, 5)), unfit(end)),
+    for (case, begun, record, expected) in [
+        ("a complete snapshot", last, snapshot(last, 1, base), Ok(())),
+        ("a skipped chunk", last, chunk(last, 2), out_of_order(2)),
+        ("a chunk of another snapshot", last, chunk(other, 1), out_of_order(1)),
+        ("a missing last chunk", last, snapshot(last, 2, base), out_of_order(2)),
+        ("the end of another snapshot", last, snapshot(other, 1, base), out_of_order(1)),
+        ("a base of another term", last, snapshot(last, 1, id(1, 5)), unfit(last)),
+        ("a base after the snapshot", early, snapshot(early, 1, base), unfit(early)),
+        ("a snapshot at the last index", end, snapshot(end, 1, base), unfit(end)),
     ] {
-        let mut image = Image { base: LogId::ZERO, ..image(None) };
-        RaftNode::absorb(&mut image, first.clone()).unwrap();
-        let absorbed = RaftNode::absorb(&mut image, second.clone());
-        assert_eq!(absorbed, expected.map_err(RecoverError::Record), "{second:?} after {first:?}");
+        assert_eq!(replay(chunk(begun, 0), record), expected.map_err(RecoverError::Record), "{case}");
     }
 }
 

@@ -1,12 +1,12 @@
 //! Small limits, and nodes with other limits than their leader.
 
-use core::{ops::Add, time::Duration};
+use core::time::Duration;
 
 use quorate_machine::{Lab, Machine, NodeId, Outbox, Tag};
 use quorate_quorum::Voters;
 use quorate_raft::{
-    Body, Bytes, Command, Config, ConfigError, Event, Image, Index, LogId, Message, Raft, Refusal, Role,
-    Snapshot, Term, Time, node::Builder,
+    Body, Bytes, Command, Config, ConfigError, Entry, Event, Image, Index, LogId, Members, Message, Payload,
+    Raft, Refusal, Role, Snapshot, Term, Time,
 };
 
 const IDS: [NodeId; 3] = [NodeId(1), NodeId(2), NodeId(3)];
@@ -52,69 +52,81 @@ fn compact(lab: &mut Lab<Raft>, id: NodeId, parts: usize) -> Option<Event> {
     outcome(lab, tag)
 }
 
-/// A follower whose payloads have at most 100 bytes. Its messages have 1,000, of which 128 are overhead.
+const PAYLOAD_BYTES_MAX: usize = 100;
+const MESSAGE_BYTES_MAX: usize = 1_000;
+const OUTSTANDING_MAX: usize = 4;
+
+/// A follower with these limits.
 fn small_node() -> Raft {
     let config = Config {
-        proposal_bytes_max: 100,
-        snapshot_part_bytes_max: 100,
-        batch_bytes_max: 1_000,
-        outstanding_max: 4,
+        proposal_bytes_max: PAYLOAD_BYTES_MAX,
+        snapshot_part_bytes_max: PAYLOAD_BYTES_MAX,
+        batch_bytes_max: MESSAGE_BYTES_MAX,
+        outstanding_max: OUTSTANDING_MAX,
         ..config(&IDS, IDS[0])
     };
     Raft::recover_member(config, Image::default(), 1, Time::ZERO).expect("a valid configuration")
 }
 
-fn accepts_chunk(index: u64, bytes: usize) -> bool {
-    let last = LogId { term: Term(1), index: Index(index) };
-    let body = Body::Snapshot { last, part: 0, parts: 2, bytes: vec![0; bytes].into(), round: 0 };
-    let mut node = small_node();
-    node.receive(Time::ZERO, IDS[1], Message { term: Term(1), body }, &mut Outbox::new());
-    node.last_ignored().is_none()
+#[track_caller]
+fn assert_limit(name: &str, limit: usize, accepts: impl Fn(usize) -> bool) {
+    assert!(accepts(limit), "{name}: the limit is rejected");
+    assert!(!accepts(limit + 1), "{name}: one more is accepted");
 }
 
 #[test]
-fn each_limit_is_accepted_and_one_more_is_rejected() {
-    #[track_caller]
-    fn assert_limit<T: Add<Output = T> + From<u8> + Copy>(limit: T, accepts: impl Fn(T) -> bool) {
-        assert!(accepts(limit), "the limit is rejected");
-        assert!(!accepts(limit + T::from(1)), "one more is accepted");
-    }
+fn the_heartbeat_interval_is_at_most_half_of_the_election_timeout() {
+    let config = config(&IDS, IDS[0]);
+    let half = config.election_timeout / 2;
+    assert!(Config { heartbeat: half, ..config.clone() }.validate().is_ok());
+    assert!(Config { heartbeat: half + Duration::from_nanos(1), ..config }.validate().is_err());
+}
 
-    // The heartbeat interval is at most half the election timeout.
-    assert_limit(150, |millis| {
-        Config { heartbeat: Duration::from_millis(millis), ..config(&IDS, IDS[0]) }.validate().is_ok()
+#[test]
+fn addresses_and_memberships_are_accepted_up_to_their_limits() {
+    let with_address = |bytes| small_node().members().clone().add(IDS[0], vec![0; bytes]);
+    assert_limit("an address", Members::ADDRESS_BYTES_MAX, |bytes| with_address(bytes).is_ok());
+
+    let change =
+        |bytes| small_node().change(Time::ZERO, Tag(1), with_address(bytes).expect("a short address"));
+    let Err((_, Refusal::TooLarge { bytes, .. })) = change(PAYLOAD_BYTES_MAX) else { panic!("it fits") };
+    let overhead = bytes - PAYLOAD_BYTES_MAX;
+    assert_limit("a membership", PAYLOAD_BYTES_MAX - overhead, |bytes| change(bytes).is_ok());
+}
+
+#[test]
+fn proposals_are_accepted_up_to_their_limits() {
+    assert_limit("outstanding proposals", OUTSTANDING_MAX, |count| {
+        let mut node = small_node();
+        (0..count as u64).all(|tag| node.propose(Time::ZERO, Tag(tag), "x".into()).is_ok())
     });
-    assert_limit(255, |bytes| small_node().members().clone().add(IDS[0], vec![0; bytes]).is_ok());
 
-    // A membership takes 24 bytes, plus 10 and the address for each member.
-    assert_limit(100 - 24 - 3 * 10, |bytes| {
-        let members = small_node().members().clone().add(IDS[0], vec![0; bytes]).expect("a short address");
-        small_node().change(Time::ZERO, Tag(1), members).is_ok()
-    });
-
-    // Each payload of a list takes 42 bytes more than its length.
-    assert_limit(1_000 - 128 - 20 * 42, |bytes| {
-        let mut payloads = vec![Bytes::new(); 19];
-        payloads.push(vec![0; bytes].into());
+    // Each payload of a list counts with its overhead as a forwarded payload and as an entry.
+    let empty = vec![Bytes::new(); 20];
+    let body = Body::Forward { incarnation: 1, sequence: 1, payloads: empty.clone().into() };
+    let entry = Entry { term: Term(1), payload: Payload::Noop };
+    let overhead = Message { term: Term(1), body }.bytes_bound() + empty.len() * entry.bytes_bound();
+    assert_limit("a list", MESSAGE_BYTES_MAX - overhead, |bytes| {
+        let mut payloads = empty.clone();
+        payloads[0] = vec![0; bytes].into();
         small_node().propose_all(Time::ZERO, Tag(1), payloads).is_ok()
     });
-    assert_limit(4, |outstanding| {
-        let mut node = small_node();
-        (0..outstanding).all(|tag| node.propose(Time::ZERO, Tag(tag), "x".into()).is_ok())
-    });
+}
 
-    assert_limit(100, |bytes| {
-        let mut lab = cluster(&IDS[..1], |config| config.snapshot_part_bytes_max = 100);
+#[test]
+fn chunks_are_accepted_up_to_their_limits() {
+    assert_limit("a node's own chunk", PAYLOAD_BYTES_MAX, |bytes| {
+        let mut lab = cluster(&IDS[..1], |config| config.snapshot_part_bytes_max = PAYLOAD_BYTES_MAX);
         let tag = lab.submit(IDS[0], Command::Compact { upto: Index(1), parts: vec![vec![0; bytes].into()] });
         matches!(outcome(&mut lab, tag), Some(Event::Compacted { .. }))
     });
-    assert_limit(1_000 - 128, |bytes| accepts_chunk(9, bytes));
 
-    // A quarter of all indices remains for the log after a leader's snapshot, and half after a bootstrap.
-    assert_limit((3 << 62) - 1, |index| accepts_chunk(index, 1));
-    assert_limit((1 << 63) - 1, |index| {
-        let last = LogId { term: Term(1), index: Index(index) };
-        Builder::from(config(&IDS[..1], IDS[0])).bootstrap(last, "state").is_ok()
+    assert_limit("the leader's chunk", MESSAGE_BYTES_MAX - Message::OVERHEAD_BYTES, |bytes| {
+        let last = LogId { term: Term(1), index: Index(9) };
+        let body = Body::Snapshot { last, part: 0, parts: 2, bytes: vec![0; bytes].into(), round: 0 };
+        let mut node = small_node();
+        node.receive(Time::ZERO, IDS[1], Message { term: Term(1), body }, &mut Outbox::new());
+        node.last_ignored().is_none()
     });
 }
 

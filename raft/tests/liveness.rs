@@ -39,7 +39,7 @@ fn assert_written_promptly(lab: &mut Lab<RaftNode>, id: NodeId) {
     assert!(lab.now().since(began) < 20 * MILLI);
 }
 
-/// The old leader has told its followers the indices of their proposals, but has not replicated them.
+/// The old leader has sent its followers the indices of their proposals, but has not replicated them.
 #[test]
 pub(crate) fn a_new_leader_answers_although_older_proposals_have_higher_indices() {
     let mut lab = cluster(|builder| builder);

@@ -394,6 +394,7 @@ fn an_effect_has_at_most_128_bytes() {
 #[test]
 fn a_full_batch_fits_into_the_largest_message() {
     const MESSAGE_BYTES_MAX: usize = 1_400;
+    const PROPOSALS_PER_NODE: usize = 60;
 
     let mut lab = cluster(|builder| builder.max_message_bytes(MESSAGE_BYTES_MAX));
     let largest = Rc::new(Cell::new(0));
@@ -404,7 +405,7 @@ fn a_full_batch_fits_into_the_largest_message() {
     });
 
     for id in [A, B, C] {
-        for _ in 0..60 {
+        for _ in 0..PROPOSALS_PER_NODE {
             lab.submit(id, Command::Propose(vec![7; 10].into()));
         }
     }
@@ -412,7 +413,7 @@ fn a_full_batch_fits_into_the_largest_message() {
 
     let events = lab.take_events();
     let proposed = events.iter().filter(|(_, event)| matches!(event, Event::Proposed { .. }));
-    assert_eq!(proposed.count(), 180);
+    assert_eq!(proposed.count(), 3 * PROPOSALS_PER_NODE);
     assert!(largest.get() > MESSAGE_BYTES_MAX - 100, "no batch is full");
     assert!(largest.get() <= MESSAGE_BYTES_MAX, "a message may take {} bytes", largest.get());
 }

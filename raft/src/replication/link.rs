@@ -145,3 +145,16 @@ impl ForwardWindow {
         outcome_timeout.saturating_sub(needed)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_proposal_reserves_two_round_trips_but_at_most_a_quarter_of_its_timeout() {
+        let seconds = Duration::from_secs;
+        let measured = |latency| ForwardWindow { latency, ..ForwardWindow::default() };
+        assert_eq!(measured(seconds(3)).wait_max(seconds(40)), seconds(34), "a short latency");
+        assert_eq!(measured(seconds(30)).wait_max(seconds(40)), seconds(30), "after a stall");
+    }
+}

@@ -346,7 +346,8 @@ fn the_log_that_a_compaction_keeps_can_be_trimmed_or_limited() {
     let mut lab = Lab::with_leader(2);
     write_and_compact(&mut lab);
     write_and_compact(&mut lab);
-    assert_eq!(lab.raft(id(1)).log_bytes_after(Index(1)), 2 * 64);
+    let after_the_noop = lab.raft(id(1)).entries().skip(1).map(|(_, entry)| entry.bytes_bound());
+    assert_eq!(lab.raft(id(1)).log_bytes_after(Index(1)), after_the_noop.sum::<usize>());
 
     lab.raft_mut(id(1)).trim_log(Index(2));
     assert_eq!(lab.status(id(1)).first, Index(3));
@@ -364,7 +365,7 @@ fn a_stalled_transfer_switches_to_the_new_snapshot_although_its_log_is_kept() {
     write_and_compact(&mut lab);
     write_and_compact(&mut lab);
     lab.lose(|packet| chunk_of(packet) >= Some(4));
-    lab.run_heartbeats(id(1), 700);
+    lab.run_heartbeats(id(1), 1_200); // a minute, far longer than a leader waits for a stalled transfer
     assert!(lab.disk(id(3)).partial.is_some());
 
     write_and_compact(&mut lab);

@@ -513,7 +513,8 @@ pub(crate) fn a_plain_node_follows_members_that_arrive_later() {
 /// n2 has the entry that adds it, but misses a later one while the change waits for n3.
 #[test]
 fn a_joining_node_gets_no_vote_while_it_lags_by_more_than_two_election_timeouts() {
-    for (heartbeats, voters) in [(2, vec![1, 2, 3]), (13, vec![1])] {
+    let two_election_timeouts = 12; // in heartbeats
+    for (heartbeats, voters) in [(2, vec![1, 2, 3]), (two_election_timeouts + 1, vec![1])] {
         let mut lab = led(3, 1);
         lab.isolate(id(3));
         lab.change(id(1), |members| members.add(id(2), "n2")?.add(id(3), "n3"));
@@ -525,7 +526,7 @@ fn a_joining_node_gets_no_vote_while_it_lags_by_more_than_two_election_timeouts(
 
         lab.lose(|packet| packet.to == id(2) && carries_entries(packet));
         lab.run_heartbeats(id(1), 3);
-        assert_eq!(lab.voters(id(1)), voters);
+        assert_eq!(lab.voters(id(1)), voters, "n2 has lagged for {heartbeats} heartbeats");
     }
 }
 

@@ -12,38 +12,51 @@ use crate::{
     transfer::STEPPED_DOWN,
 };
 
-/// Applies each input to n1 in a new cluster, which n1 leads in term 1, or n2 in term 2.
-#[track_caller]
-fn assert_differ<T, R>(leader: u64, inputs: [T; 2], apply: impl Fn(&mut Lab, T) -> R) {
-    let [first, second] = inputs.map(|input| {
-        let mut lab = led(3, 3);
-        lab.hand_over_to(id(1), id(leader));
-        lab.run();
-        lab.propose(id(1), "in flight");
-        lab.flush(id(1));
-        apply(&mut lab, input);
-        lab.flush(id(1));
+/// The notice that a leader has stepped down without appending a batch.
+const NOT_APPENDED: Body = Body::Forwarded { incarnation: u64::MAX, sequence: 9, first: Some(Index(1)) };
 
-        let mut hasher = DefaultHasher::new();
-        lab.raft(id(1)).digest(&mut hasher);
-        hasher.finish()
-    });
-    assert_ne!(first, second);
+/// The digest of n1 after an input. Either n1 leads term 1 or n2 leads term 2, and n1 has a proposal in flight.
+fn digest_after<R>(leader: u64, input: impl FnOnce(&mut Lab) -> R) -> u64 {
+    let mut lab = led(3, 3);
+    lab.hand_over_to(id(1), id(leader));
+    lab.run();
+    lab.propose(id(1), "in flight");
+    lab.flush(id(1));
+
+    input(&mut lab);
+    lab.flush(id(1));
+
+    let mut hasher = DefaultHasher::new();
+    lab.raft(id(1)).digest(&mut hasher);
+    hasher.finish()
 }
 
 #[test]
-fn states_that_differ_in_one_input_have_different_digests() {
-    let reads = [1, 2].map(|sequence| Body::AskRead { incarnation: 1, sequence });
-    let acks = [2, 3].map(|index| Body::Appended { matched: Index(index), round: 0 });
-    let not_appended = Body::Forwarded { incarnation: u64::MAX, sequence: 9, first: Some(Index(1)) };
-    for (leader, bodies) in [(1, reads), (1, acks), (2, [not_appended, STEPPED_DOWN])] {
-        assert_differ(leader, bodies, |lab, body| receive(lab, 2, leader, body));
-    }
+fn the_digest_of_a_leader_covers_reads_acknowledgements_and_the_successor() {
+    let receiving = |body| digest_after(1, |lab| receive(lab, 2, 1, body));
+    let read = |sequence| receiving(Body::AskRead { incarnation: 1, sequence });
+    assert_ne!(read(1), read(2), "a follower's read");
 
-    assert_differ(2, ["a", "b"], |lab, data| lab.propose(id(1), data));
-    assert_differ(2, [id(1), id(3)], Lab::read);
-    assert_differ(1, [id(2), id(3)], |lab, successor| {
-        lab.run();
-        lab.hand_over_to(id(1), successor);
-    });
+    let acknowledgement = |index| receiving(Body::Appended { matched: Index(index), round: 0 });
+    assert_ne!(acknowledgement(2), acknowledgement(3), "a follower's match index");
+
+    let transfer = |successor| {
+        digest_after(1, |lab| {
+            lab.run();
+            lab.hand_over_to(id(1), id(successor));
+        })
+    };
+    assert_ne!(transfer(2), transfer(3), "the successor");
+}
+
+#[test]
+fn the_digest_of_a_follower_covers_its_proposals_and_reads() {
+    let receiving = |body| digest_after(2, |lab| receive(lab, 2, 2, body));
+    assert_ne!(receiving(NOT_APPENDED), receiving(STEPPED_DOWN), "the leader's last notice");
+
+    let proposal = |data| digest_after(2, |lab| lab.propose(id(1), data));
+    assert_ne!(proposal("a"), proposal("b"), "a forwarded proposal");
+
+    let read_at = |node| digest_after(2, |lab| lab.read(id(node)));
+    assert_ne!(read_at(1), read_at(3), "a read of its own");
 }

@@ -594,6 +594,11 @@ pub fn propose(data: &'static str) -> Command {
     Command::Propose(Bytes::from_static(data.as_bytes()))
 }
 
+/// What an entry without a payload takes of a log or a window.
+pub fn empty_entry_bytes() -> usize {
+    Entry { term: Term(1), payload: Payload::Noop }.bytes_bound()
+}
+
 pub fn is_append(packet: &Packet) -> bool {
     matches!(packet.message.body, Body::Append { .. })
 }

@@ -105,25 +105,27 @@ fn the_new_snapshot_reaches_a_follower_that_replays_in_mid_transfer() {
 
 #[test]
 fn only_a_long_log_is_replayed_and_only_by_a_node_with_checkpoints_that_has_applied_nothing() {
-    let snapshot_bytes = OLD_STATE.concat().len();
-    for (log_bytes_max, applied, has_checkpoints, replays) in [
-        (snapshot_bytes - 1, 0, true, true),
-        (snapshot_bytes, 0, true, false),
-        (1_000, 0, false, false),
-        (1_000, 2, true, false),
-    ] {
+    let restarted = |log_bytes_max, applied| {
         let mut lab = with_long_logs();
         lab.restart_with(id(1), |config| {
             config.log_bytes_max = log_bytes_max;
-            config.applied = Index(applied);
+            config.applied = applied;
         });
-        if has_checkpoints {
-            lab.expect_checkpoints(id(1));
-        }
+        lab
+    };
+    let replays = |mut lab: Lab| {
+        lab.expect_checkpoints(id(1));
+        lab.raft_mut(id(1)).compact_before_start(|_, _| Err("replayed")).is_err()
+    };
 
-        let result = lab.raft_mut(id(1)).compact_before_start(|_, _| Err("replayed"));
-        assert_eq!(result.is_err(), replays, "{log_bytes_max} bytes, {applied} applied");
-    }
+    let snapshot_bytes = OLD_STATE.concat().len();
+    let low_limit = snapshot_bytes - 1;
+    assert!(replays(restarted(low_limit, Index::ZERO)), "a long log");
+    assert!(!replays(restarted(snapshot_bytes, Index::ZERO)), "a limit as large as the snapshot");
+    assert!(!replays(restarted(low_limit, Index(2))), "an application that has applied entries");
+
+    let mut without_checkpoints = restarted(low_limit, Index::ZERO);
+    assert_eq!(without_checkpoints.raft_mut(id(1)).compact_before_start(|_, _| Err("replayed")), Ok(()));
 }
 
 #[test]

@@ -3,7 +3,10 @@
 
 use quorate_raft::{Body, Event, IgnoreReason, Image, Index, LogId, Message, Role, Term};
 
-use super::lab::{Lab, Packet, at, carries_entries, id};
+use super::{
+    lab::{Lab, Packet, at, carries_entries, id},
+    restored::receive,
+};
 
 fn is_barrier_response(packet: &Packet) -> bool {
     matches!(packet.message.body, Body::AnsweredRead { sequence: u64::MAX, index, .. } if index > Index::ZERO)
@@ -331,21 +334,24 @@ fn a_leader_lists_a_member_as_rejoining_until_it_has_the_barrier() {
     assert_eq!(lab.raft(id(1)).rejoining_members().count(), 0);
 }
 
-/// The barrier is at index 3.
 #[test]
 fn a_rejection_resets_only_a_match_index_that_it_contradicts_and_that_is_below_the_barrier() {
-    for (matched, prev, hint, remaining) in
-        [(2, 2, at(1, 1), 0), (2, 3, at(1, 2), 2), (2, 1, at(0, 0), 2), (3, 3, at(1, 1), 3)]
-    {
+    let rejection = |prev, hint| Body::Rejected { prev: Index(prev), hint, round: 0 };
+    let barrier = 3;
+    let below = barrier - 1;
+
+    for (case, matched, rejection, expected) in [
+        ("the node lacks what it has acknowledged", below, rejection(below, at(1, 1)), 0),
+        ("the hint confirms the match index", below, rejection(barrier, at(1, below)), below),
+        ("an earlier append is rejected", below, rejection(below - 1, LogId::ZERO), below),
+        ("the node has acknowledged the barrier", barrier, rejection(barrier, at(1, 1)), barrier),
+    ] {
         let mut lab = admitted();
-        let acknowledgement = Body::Appended { matched: Index(matched), round: 0 };
-        let rejection = Body::Rejected { prev: Index(prev), hint, round: 0 };
-        for body in [acknowledgement, rejection] {
-            lab.deliver(Packet { from: id(3), to: id(1), message: Message { term: Term(1), body } });
-        }
+        receive(&mut lab, 3, 1, Body::Appended { matched: Index(matched), round: 0 });
+        receive(&mut lab, 3, 1, rejection);
 
         let progress = lab.raft(id(1)).progress().find(|peer| peer.id == id(3)).expect("a follower");
-        assert_eq!(progress.matched, Index(remaining), "matched {matched}, prev {prev}, {hint:?}");
+        assert_eq!(progress.matched, Index(expected), "{case}");
     }
 }
 

@@ -133,6 +133,7 @@ fn a_former_leader_follows_its_successor_until_that_steps_down() {
     lab.run();
     let events = lab.events(id(1)).len();
 
+    // Neither the notice of a node that does not lead nor a stranger's rejection has an effect.
     lab.wait(id(1), HEARTBEAT);
     receive(&mut lab, 3, 2, STEPPED_DOWN);
     receive(&mut lab, 9, 2, Body::Rejected { prev: Index(2), hint: at(1, 1), round: 0 });
@@ -141,7 +142,7 @@ fn a_former_leader_follows_its_successor_until_that_steps_down() {
 
     receive(&mut lab, 2, 2, STEPPED_DOWN);
     receive(&mut lab, 2, 2, STEPPED_DOWN);
-    assert!(matches!(lab.events(id(1))[events..], [Event::Role { leader: None, .. }]));
+    assert!(matches!(lab.events(id(1))[events..], [Event::Role { leader: None, .. }]), "it is reported once");
 }
 
 #[test]
@@ -266,7 +267,7 @@ pub(crate) fn proposals_in_flight_survive_a_transfer() {
 fn only_the_sender_of_a_notice_has_stepped_down() {
     let mut lab = Lab::with_leader(3);
     lab.restart_with(id(3), |_| {});
-    let message = Message { term: lab.status(id(1)).term, body: Body::Commit { committed: Index::ZERO } };
+    let message = Message { term: lab.status(id(1)).term, body: STEPPED_DOWN };
     lab.deliver(Packet { from: id(2), to: id(3), message });
     lab.run_heartbeats(id(1), 1);
     assert_eq!(lab.status(id(3)).leader, Some(id(1)));

@@ -49,8 +49,9 @@ fn overload(lab: &mut Lab, node: u64) -> Tag {
 
 #[test]
 fn a_leaders_window_is_measured_by_the_echo_of_a_heartbeat_behind_a_long_queue() {
-    let inflight_bytes_max = 8 << 20;
-    for (bytes_ahead, window) in [(MB, 6 * MB), (1_000, inflight_bytes_max)] {
+    let default_window = 8 << 20;
+    for (case, bytes_ahead, window) in [("a long queue", MB, 6 * MB), ("a short one", 1_000, default_window)]
+    {
         let mut lab = with_append_in_flight(bytes_ahead);
         lab.wake_at_deadline(id(1));
 
@@ -60,7 +61,7 @@ fn a_leaders_window_is_measured_by_the_echo_of_a_heartbeat_behind_a_long_queue()
         lab.run();
 
         overload(&mut lab, 1);
-        assert_eq!(lab.intercept(carries_entries).len(), window.div_ceil(PROPOSAL_BYTES), "{bytes_ahead}");
+        assert_eq!(lab.intercept(carries_entries).len(), window.div_ceil(PROPOSAL_BYTES), "{case}");
     }
 }
 
@@ -78,8 +79,8 @@ fn a_followers_window_is_measured_by_a_response_behind_a_long_queue_of_appends()
 
 /// The outcome timeout is 60 heartbeats.
 #[test]
-fn after_a_stall_a_proposal_waits_for_the_window_for_three_quarters_of_its_timeout() {
-    for (heartbeats, is_rejected) in [(44, false), (46, true)] {
+fn after_a_stall_a_proposal_waits_for_the_window_for_most_of_its_timeout() {
+    for (heartbeats, is_rejected) in [(35, false), (55, true)] {
         let mut lab = with_response_behind(MB, 40 * HEARTBEAT);
         lab.lose(is_forward);
         let tag = overload(&mut lab, 2);
