@@ -265,16 +265,46 @@ fn an_effect_has_at_most_128_bytes() {
     assert!(bytes <= 128, "it has {bytes}");
 }
 
+/// `accepts` gets the amount by which to exceed the limit.
+#[track_caller]
+fn assert_limit<T: From<u8>>(name: &str, accepts: impl Fn(T) -> bool) {
+    assert!(accepts(T::from(0)), "{name}: the limit is rejected");
+    assert!(!accepts(T::from(1)), "{name}: one beyond the limit is accepted");
+}
+
+fn alone() -> Config {
+    Config::new(IDS[0], Voters::majority([IDS[0]]).unwrap())
+}
+
+fn empty_entry_bytes() -> usize {
+    Entry { ballot: Ballot::ZERO, payload: Payload::Data(Bytes::new()) }.bytes_bound()
+}
+
 #[test]
-fn each_limit_is_accepted_and_one_beyond_it_is_rejected() {
-    let alone = Config::new(IDS[0], Voters::majority([IDS[0]]).unwrap());
-    let empty = Entry { ballot: Ballot::ZERO, payload: Payload::Data(Bytes::new()) }.bytes_bound();
-    let list_max = alone.batch_bytes_max - Message::OVERHEAD_BYTES - 2 * empty;
+fn settings_and_the_start_of_a_log_are_accepted_up_to_their_limits() {
+    // Both limits are private.
+    const FIRST_INDEX_MAX: u64 = u64::MAX / 2;
+    const FIRST_ROUND_MAX: u64 = 1 << 31;
+
+    assert_limit("the longest heartbeat interval", |excess| {
+        let heartbeat = alone().election_timeout / 2 + Duration::from_nanos(excess);
+        Config { heartbeat, ..alone() }.validate().is_ok()
+    });
+    assert_limit("the smallest log", |excess: usize| {
+        Config { log_bytes_max: empty_entry_bytes() - excess, ..alone() }.validate().is_ok()
+    });
+
     let bootstraps = |round, index| {
         let last = LogId { ballot: Ballot { round, node: IDS[0] }, index: Index(index) };
-        alone.bootstrap(last, "state").is_ok()
+        alone().bootstrap(last, "state").is_ok()
     };
-    let commits = |config: Config, commands: Vec<Command>| {
+    assert_limit("the first index", |excess: u64| bootstraps(1, FIRST_INDEX_MAX + excess));
+    assert_limit("the first round", |excess: u64| bootstraps(FIRST_ROUND_MAX + excess, 1));
+}
+
+#[test]
+fn proposals_are_accepted_up_to_their_limits() {
+    let accepts = |config: Config, commands: Vec<Command>| {
         let mut lab = Lab::<Log>::new();
         lab.start(IDS[0], config).unwrap();
         lab.run(SECOND);
@@ -285,24 +315,16 @@ fn each_limit_is_accepted_and_one_beyond_it_is_rejected() {
         !lab.take_events().iter().any(|(_, event)| matches!(event, Event::Refused { .. }))
     };
 
-    for excess in [0_u8, 1] {
-        let more = usize::from(excess);
-        let heartbeat = alone.election_timeout / 2 + Duration::from_nanos(excess.into());
-        let list = vec![vec![0; 10_000].into(), vec![0; list_max - 10_000 + more].into()];
-        let proposals = vec![Command::Propose(Bytes::new()); 2 + more];
-        for (limit, is_accepted) in [
-            ("heartbeat", Config { heartbeat, ..alone.clone() }.validate().is_ok()),
-            ("smallest log", Config { log_bytes_max: empty - more, ..alone.clone() }.validate().is_ok()),
-            ("first index", bootstraps(1, (1 << 63) - 1 + u64::from(excess))),
-            ("first round", bootstraps((1 << 31) + u64::from(excess), 1)),
-            (
-                "shortest list",
-                commits(alone.clone(), vec![Command::ProposeAll(vec![Bytes::new(); 1 - more])]),
-            ),
-            ("largest list", commits(alone.clone(), vec![Command::ProposeAll(list)])),
-            ("full log", commits(Config { log_bytes_max: 2 * empty, ..alone.clone() }, proposals)),
-        ] {
-            assert_eq!(is_accepted, excess == 0, "{limit}, exceeded by {excess}");
-        }
-    }
+    assert_limit("the shortest list", |excess: usize| {
+        accepts(alone(), vec![Command::ProposeAll(vec![Bytes::new(); 1 - excess])])
+    });
+    assert_limit("the largest list", |excess: usize| {
+        let bytes = alone().batch_bytes_max - Message::OVERHEAD_BYTES - 2 * empty_entry_bytes() + excess;
+        let halves = vec![vec![0; bytes / 2].into(), vec![0; bytes.div_ceil(2)].into()];
+        accepts(alone(), vec![Command::ProposeAll(halves)])
+    });
+    assert_limit("a log of two entries", |excess: usize| {
+        let config = Config { log_bytes_max: 2 * empty_entry_bytes(), ..alone() };
+        accepts(config, vec![Command::Propose(Bytes::new()); 2 + excess])
+    });
 }

@@ -10,6 +10,7 @@ mod log_explore;
 mod log_limits;
 mod log_overload;
 mod log_repair;
+mod notices;
 mod protocol;
 mod registers;
 mod registers_laws;

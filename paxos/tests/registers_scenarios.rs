@@ -12,8 +12,8 @@ use bytes::Bytes;
 use quorate_machine::{Durable, Machine, NodeId, Tag, Time};
 use quorate_paxos::{
     registers::{
-        Answer, Body, Cell, Command, Config, ConfigError, Event, Image, Message, Record, RecoverError,
-        Refusal, Registers, Request, Status,
+        Answer, Body, Cell, Command, Config, ConfigError, Counters, Event, Image, Message, Record,
+        RecoverError, Refusal, Registers, Request, Status,
     },
     synod::{Ballot, Vote},
 };
@@ -338,7 +338,7 @@ pub(crate) fn a_response_to_an_earlier_ballot_does_not_count() {
     assert!(!lab.in_flight.iter().any(|(_, _, message)| is_accept(&message.body)), "{:?}", lab.in_flight);
     lab.send(2, 1, Body::Answer(Answer::Promised { ballot: second, vote: None }));
     let counters = lab.status(1).counters;
-    assert_eq!((counters.ballots, counters.defeats, counters.late), (2, 1, 2));
+    assert_eq!(counters, Counters { ballots: 2, defeats: 1, late: 2, ..counters });
     assert!(lab.in_flight.iter().any(|(_, _, message)| is_accept(&message.body)), "{:?}", lab.in_flight);
 }
 
@@ -643,9 +643,10 @@ pub(crate) fn any_majority_swaps_and_reads() {
 
 #[test]
 pub(crate) fn an_incarnation_record_that_goes_back_is_rejected() {
-    for (number, rounds) in [(1, 9), (3, 7)] {
+    for (case, number, rounds) in [("a lower incarnation", 1, 9), ("fewer reserved rounds", 3, 7)] {
         let mut image = Image { incarnation: 2, rounds: 8, ..Image::default() };
-        assert!(Registers::absorb(&mut image, Record::Incarnation { number, rounds, voters: 0 }).is_err());
+        let record = Record::Incarnation { number, rounds, voters: 0 };
+        assert!(Registers::absorb(&mut image, record).is_err(), "{case}");
     }
 }
 
@@ -694,6 +695,6 @@ pub(crate) fn the_digest_covers_running_commands_and_owed_responses() {
 
         harness::digest(lab.net.node(NodeId(1)).expect("a running node"))
     };
-    assert_ne!(digest("x", 2), digest("y", 2));
-    assert_ne!(digest("x", 2), digest("x", 3));
+    assert_ne!(digest("x", 2), digest("y", 2), "the value of a running swap");
+    assert_ne!(digest("x", 2), digest("x", 3), "the receiver of an owed response");
 }

@@ -124,6 +124,6 @@ pub(crate) fn a_proposer_has_no_value_before_its_quorum_and_only_one_after_it() 
     let mut proposer = Proposer::new(Ballot::ZERO.next(IDS[0]));
     for (id, own, proposed) in [(1, "red", None), (2, "blue", Some(&"blue")), (3, "green", Some(&"blue"))] {
         proposer.on_promise(&voters, NodeId(id), None);
-        assert_eq!(proposer.propose(&voters, own), proposed);
+        assert_eq!(proposer.propose(&voters, own), proposed, "after the promise of node {id}");
     }
 }

@@ -23,6 +23,8 @@ mod log_limits;
 mod log_overload;
 #[path = "../../tests/log_repair.rs"]
 mod log_repair;
+#[path = "../../tests/notices.rs"]
+mod notices;
 #[path = "../../tests/protocol.rs"]
 mod protocol;
 #[path = "../../tests/registers_overload.rs"]

@@ -5,11 +5,11 @@ use core::time::Duration;
 use bytes::Bytes;
 use quorate_machine::{Durable, NodeId};
 use quorate_paxos::{
-    registers::{Body, Cell, Command, Config, Event, Image, Message, Record, Refusal, Request},
+    registers::{Body, Cell, Command, Counters, Event, Image, Message, Record, Refusal, Request},
     synod::Ballot,
 };
 
-use super::{Lab, ballot, is_accept, prepared, read, swap, text, voters};
+use super::{Lab, ballot, is_accept, prepared, read, swap, text};
 
 #[test]
 pub(crate) fn the_highest_rounds_are_not_used_up_by_one_message() {
@@ -126,25 +126,30 @@ pub(crate) fn a_node_with_absurd_rounds_does_not_divide_the_others() {
 
 #[test]
 pub(crate) fn a_request_beyond_the_limits_is_counted_and_ignored() {
-    let request = |key_bytes, round, node, value_bytes| {
-        let cell = Cell { version: 1, value: Some(vec![0; value_bytes].into()), origin: Ballot::ZERO };
-        let body = Body::Request(Request::Accept { ballot: ballot(round, node), cell });
-        let voters = Config::new(NodeId(2), voters(1..=3)).voters_hash();
-        Message { voters, key: vec![0; key_bytes].into(), body }
-    };
+    const KEY_BYTES_MAX: usize = 8;
+    const VALUE_BYTES_MAX: usize = 4;
+    // How far a round may be above all that a node has seen. This limit is private.
+    const ROUNDS_AHEAD_MAX: u64 = 1 << 40;
 
-    // The columns are the responses, and the counters `nonsense` and `leaps`.
-    for (message, expected) in [
-        (request(1_024, 1 << 40, 2, 4), (1, 0, 0)),
-        (request(1_025, 1, 2, 4), (0, 1, 0)),
-        (request(1, (1 << 40) + 1, 2, 4), (0, 0, 1)),
-        (request(1, 1, 3, 4), (0, 1, 0)),
-        (request(1, 1, 2, 5), (0, 1, 0)),
+    let none = Counters::default();
+    let nonsense = Counters { nonsense: 1, ..none };
+    for (case, ballot, key_bytes, value_bytes, counters) in [
+        ("at all limits", ballot(ROUNDS_AHEAD_MAX, 2), KEY_BYTES_MAX, VALUE_BYTES_MAX, none),
+        ("a long key", ballot(1, 2), KEY_BYTES_MAX + 1, 1, nonsense),
+        ("a large value", ballot(1, 2), 1, VALUE_BYTES_MAX + 1, nonsense),
+        ("the ballot of another node", ballot(1, 3), 1, 1, nonsense),
+        ("a round far ahead", ballot(ROUNDS_AHEAD_MAX + 1, 2), 1, 1, Counters { leaps: 1, ..none }),
     ] {
-        let mut lab = Lab::with(3, |config| config.value_bytes_max = 4);
-        lab.receive(2, 1, message.clone());
-        let counters = lab.status(1).counters;
-        assert_eq!((lab.in_flight.len(), counters.nonsense, counters.leaps), expected, "{message:?}");
+        let mut lab = Lab::with(3, |config| {
+            config.key_bytes_max = KEY_BYTES_MAX;
+            config.value_bytes_max = VALUE_BYTES_MAX;
+        });
+        let cell = Cell { version: 1, value: Some(vec![0; value_bytes].into()), origin: Ballot::ZERO };
+        let body = Body::Request(Request::Accept { ballot, cell });
+        lab.receive(2, 1, Message { voters: lab.status(1).voters, key: vec![0; key_bytes].into(), body });
+
+        assert_eq!(lab.status(1).counters, counters, "{case}");
+        assert_eq!(lab.in_flight.len(), usize::from(counters == none), "{case}: the responses");
     }
 }
 
@@ -165,7 +170,11 @@ pub(crate) fn a_node_with_too_many_unsynced_records_takes_no_further_work() {
 /// All values are lost for ten times `resend_after`.
 #[test]
 pub(crate) fn more_than_64_kib_are_retransmitted_singly_and_large_values_with_backoff() {
-    for (swaps, bytes, repeats) in [(2, 30_000, 20..=20), (4, 30_000, 8..=10), (1, 100_000, 1..=4)] {
+    for (case, swaps, bytes, repeats) in [
+        ("a light load is retransmitted in each interval", 2, 30_000, 20..=20),
+        ("a heavy load is retransmitted singly", 4, 30_000, 8..=10),
+        ("a large value backs off", 1, 100_000, 1..=4),
+    ] {
         let mut lab = Lab::new(3);
         for nth in 0..swaps {
             let key = format!("key {nth}").into();
@@ -175,7 +184,7 @@ pub(crate) fn more_than_64_kib_are_retransmitted_singly_and_large_values_with_ba
         lab.work(Duration::from_secs(1));
 
         let counters = lab.status(1).counters;
-        assert!(repeats.contains(&counters.repeats), "{swaps} of {bytes} bytes: {counters:?}");
+        assert!(repeats.contains(&counters.repeats), "{case}: {counters:?}");
     }
 }
 

@@ -18,7 +18,7 @@ fn has_entries(message: &Message) -> bool {
     matches!(&message.body, Body::Accept { entries, .. } if !entries.is_empty())
 }
 
-/// The old leader has told its followers where their proposals are, and crashes before it replicates them.
+/// The old leader has sent its followers the indices of their proposals, and crashes before it replicates them.
 #[test]
 pub fn proposals_of_an_old_ballot_delay_no_outcome() {
     let (mut lab, old) = Lab::with_leader(3);

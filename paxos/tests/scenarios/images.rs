@@ -115,17 +115,19 @@ pub fn a_record_that_does_not_follow_from_the_earlier_ones_is_rejected() {
         base: at(base),
         keep: true,
     };
+    let fell = RecordError::BallotFell { before: BALLOT, found: Ballot::ZERO };
+    let second_chunk = Record::Part { part: 1, bytes: "a".into() };
 
-    for (record, error) in [
-        (Record::Promise(Ballot::ZERO), RecordError::BallotFell { before: BALLOT, found: Ballot::ZERO }),
-        (append(5), gap(5)),
-        (append(8), gap(8)),
-        (Record::Part { part: 1, bytes: "a".into() }, RecordError::PartOutOfOrder { part: 1, before: 0 }),
-        (compact(5, 6), RecordError::Unfit { last: Index(5) }),
-        (compact(7, 7), RecordError::Unfit { last: Index(7) }),
-        (compact(u64::MAX, 6), RecordError::Unfit { last: Index::END }),
+    for (case, record, error) in [
+        ("a lower promise", Record::Promise(Ballot::ZERO), fell),
+        ("an append at the base", append(5), gap(5)),
+        ("an append after a gap", append(8), gap(8)),
+        ("a chunk without the first", second_chunk, RecordError::PartOutOfOrder { part: 1, before: 0 }),
+        ("a base after the snapshot", compact(5, 6), RecordError::Unfit { last: Index(5) }),
+        ("a base after the kept log", compact(7, 7), RecordError::Unfit { last: Index(7) }),
+        ("a snapshot at the last index", compact(u64::MAX, 6), RecordError::Unfit { last: Index::END }),
     ] {
-        assert_eq!(Log::absorb(&mut compacted(None), record), Err(error.into()));
+        assert_eq!(Log::absorb(&mut compacted(None), record), Err(error.into()), "{case}");
     }
     assert!(Log::absorb(&mut Image::default(), append(0)).is_err(), "no entry has index 0");
 }

@@ -6,6 +6,7 @@ pub mod catch_up;
 use core::time::Duration;
 use std::sync::Arc;
 
+use bytes::Bytes;
 use quorate_machine::{Durable, Machine, Outbox, Time};
 use quorate_paxos::{
     log::{
@@ -20,10 +21,12 @@ use super::{
     lab::{ELECTION, Lab, id, voters},
     outcome,
 };
+use crate::notices::missing_range;
 
 /// The ballot that node 2 leads in most tests, and one of node 3 before it.
 const LEADER: Ballot = ballot(5, 2);
 const EARLIER: Ballot = ballot(1, 3);
+const STRANGER: u64 = 9;
 
 const fn ballot(round: u64, node: u64) -> Ballot {
     Ballot { round, node: id(node) }
@@ -35,6 +38,11 @@ fn entries(ballots: &[Ballot]) -> Entries {
 
 const fn message(ballot: Ballot, committed: u64, body: Body) -> Message {
     Message { epoch: Index::ZERO, ballot, committed: Index(committed), body }
+}
+
+/// A message of a node that has committed a membership change at index 9.
+const fn in_a_later_epoch(ballot: Ballot, body: Body) -> Message {
+    Message { epoch: Index(9), ballot, committed: Index(9), body }
 }
 
 fn receive(lab: &mut Lab, from: u64, ballot: Ballot, committed: u64, body: Body) {
@@ -56,11 +64,16 @@ const fn fetch(after: u64) -> Body {
     Body::Fetch { after: Index(after), held: None }
 }
 
-/// A chunk of a snapshot up to an entry of ballot 5.2.
-fn chunk(last: u64, part: u32, parts: u32, bytes: usize) -> Body {
+/// A chunk of a snapshot that ends with an entry of ballot 5.2 at the index `last`.
+fn chunk(last: u64, part: u32, parts: u32) -> Body {
     let last = LogId { ballot: LEADER, index: Index(last) };
     let epoch = Epoch { since: Index::ZERO, voters: voters(&[1, 2, 3]).into() };
-    Body::Part { last, epoch, part, parts, bytes: vec![0; bytes].into() }
+    Body::Part { last, epoch, part, parts, bytes: "a".into() }
+}
+
+/// Such a snapshot that has only one chunk.
+fn snapshot(last: u64) -> Body {
+    chunk(last, 0, 1)
 }
 
 fn started() -> Lab {
@@ -160,14 +173,21 @@ pub fn a_higher_vote_outranks_a_longer_log_with_later_entries() {
     receive(&mut lab, 2, second, 0, Body::Accepted { upto: Index(1) });
     assert_eq!(lab.status(id(1)).committed, Index(1));
 
-    let Counters { leaderships, abdications, truncations, nonsense, .. } = lab.status(id(1)).counters;
-    assert_eq!((leaderships, abdications, truncations, nonsense), (2, 1, 1, 1));
+    let counters = lab.status(id(1)).counters;
+    assert_eq!(
+        counters,
+        Counters { leaderships: 2, abdications: 1, truncations: 1, nonsense: 1, ..counters }
+    );
 }
 
-/// The example of a quorum read in `docs/design/log.md`.
+/// The example of a quorum read in `docs/design/log.md`. Node 1 has committed index 1.
 #[test]
 pub fn a_read_waits_for_the_highest_log_end_that_may_be_committed() {
-    for (promised, log_end, awaited) in [(LEADER, 0, 1), (LEADER, 3, 3), (EARLIER, 3, 1)] {
+    for (case, promised, log_end, awaited) in [
+        ("node 3 has a shorter log", LEADER, 0, 1),
+        ("node 3 has a longer log of the leader", LEADER, 3, 3),
+        ("node 3 has a longer log of an earlier ballot", EARLIER, 3, 1),
+    ] {
         let mut lab = following();
         receive(&mut lab, 2, LEADER, 1, Body::Commit);
 
@@ -175,13 +195,12 @@ pub fn a_read_waits_for_the_highest_log_end_that_may_be_committed() {
         lab.pass(ELECTION / 100);
         let response = Body::AnsweredRead { incarnation: 1, sequence: 1, upto: Index(log_end) };
         receive(&mut lab, 3, promised, 0, response);
-        assert_eq!(outcome(&lab, id(1), tag).is_some(), awaited == 1, "{promised}, up to {log_end}");
+        assert_eq!(outcome(&lab, id(1), tag).is_some(), awaited == 1, "{case}");
 
         let prev = lab.status(id(1)).last;
         let accept = Body::Accept { prev, entries: entries(&[LEADER, LEADER]), found: Index(1) };
         receive(&mut lab, 2, LEADER, 3, accept);
-        let readable = Event::Readable { tag, index: Index(awaited) };
-        assert!(lab.events(id(1)).contains(&readable), "{promised}, up to {log_end}");
+        assert!(lab.events(id(1)).contains(&Event::Readable { tag, index: Index(awaited) }), "{case}");
     }
 }
 
@@ -255,50 +274,75 @@ pub fn forwarding_works_with_an_endless_election_timeout() {
     }
 }
 
+/// Delivers a message to a follower that has committed its only entry. Only the counters may change.
+#[track_caller]
+fn assert_only_counted(case: &str, from: u64, message: Message, counters: Counters) {
+    let mut lab = following();
+    receive(&mut lab, 2, LEADER, 1, Body::Commit);
+    let before = lab.status(id(1));
+
+    exchange(&mut lab, from, message);
+    assert_eq!(lab.status(id(1)), Status { counters, ..before }, "{case}");
+}
+
 #[test]
-pub fn an_ignored_message_changes_only_its_counter() {
-    let none = Counters::default();
-    let large = Entry { ballot: LEADER, payload: Payload::Data(vec![0; 2 << 20].into()) };
-    let large = Entries::from(vec![large]);
-    let forward = Body::Forward { incarnation: 1, sequence: 1, entries: entries(&[LEADER]) };
-    let forwarded = Body::Forwarded { incarnation: 1, sequence: 1, first: None };
+pub fn an_invalid_message_changes_only_its_counter() {
+    // A received snapshot must end below this index, which is private.
+    const SNAPSHOT_END: u64 = 3 << 62;
+
+    let too_large = Bytes::from(vec![0; 2 << 20]);
+    let large = Entries::from(vec![Entry { ballot: LEADER, payload: Payload::Data(too_large.clone()) }]);
+    let mut large_chunk = snapshot(5);
+    if let Body::Part { bytes, .. } = &mut large_chunk {
+        *bytes = too_large;
+    }
+    let prev = LogId::ZERO;
     let end = LogId { ballot: LEADER, index: Index::END.previous() };
 
-    let nonsense = vec![
-        (2, message(LEADER, 1, Body::Accept { prev: LogId::ZERO, entries: large.clone(), found: Index(1) })),
-        (2, message(LEADER, 1, accept_after(end, LEADER))),
-        (3, message(LEADER, 1, Body::Fetched { prev: LogId::ZERO, entries: large })),
-        (3, message(LEADER, 5, chunk(5, 0, 1, 2 << 20))),
-        (3, message(LEADER, 5, chunk(5, 1, 1, 1))),
-        (3, message(LEADER, 3 << 62, chunk(3 << 62, 0, 1, 1))),
-    ];
-    let stale = vec![
-        (3, message(ballot(4, 3), 1, Body::Prepare)),
-        (3, message(ballot(6, 2), 1, Body::Prepare)),
-        (3, message(ballot(4, 1), 1, forward)),
-        (3, message(LEADER, 1, forwarded.clone())),
-        (3, message(LEADER, 1, fetched(&[EARLIER, LEADER]))),
-        (3, message(LEADER, 1, fetched(&[ballot(1, 2)]))),
-    ];
-    let strangers = vec![(9, message(LEADER, 1, forwarded.clone())), (9, message(LEADER, 1, Body::Nudge))];
-    let in_epoch_9 = |body| (3, Message { epoch: Index(9), ..message(LEADER, 9, body) });
-
-    for (counters, messages) in [
-        (Counters { nonsense: 1, ..none }, nonsense),
-        (Counters { stale: 1, ..none }, stale),
-        (Counters { strangers: 1, ..none }, strangers),
-        (Counters { other_epochs: 1, ..none }, vec![in_epoch_9(forwarded), in_epoch_9(Body::Commit)]),
-        (Counters { sticky: 1, ..none }, vec![(3, message(ballot(6, 3), 1, Body::Prepare))]),
+    let nonsense = Counters { nonsense: 1, ..Counters::default() };
+    for (case, from, committed, body) in [
+        ("an oversized entry", 2, 1, Body::Accept { prev, entries: large.clone(), found: Index(1) }),
+        ("an entry at the last index", 2, 1, accept_after(end, LEADER)),
+        ("an oversized fetched entry", 3, 1, Body::Fetched { prev, entries: large }),
+        ("an oversized chunk", 3, 5, large_chunk),
+        ("a chunk after the last one", 3, 5, chunk(5, 1, 1)),
+        ("a snapshot that leaves too few indices", 3, SNAPSHOT_END, snapshot(SNAPSHOT_END)),
     ] {
-        for (nth, (from, message)) in messages.into_iter().enumerate() {
-            let mut lab = following();
-            receive(&mut lab, 2, LEADER, 1, Body::Commit);
-            let before = lab.status(id(1));
-
-            exchange(&mut lab, from, message);
-            assert_eq!(lab.status(id(1)), Status { counters, ..before }, "message {nth}");
-        }
+        assert_only_counted(case, from, message(LEADER, committed, body), nonsense);
     }
+}
+
+const FORWARDED: Body = Body::Forwarded { incarnation: 1, sequence: 1, first: None };
+
+#[test]
+pub fn a_stale_message_changes_only_its_counter() {
+    let forward = Body::Forward { incarnation: 1, sequence: 1, entries: entries(&[LEADER]) };
+    let stale = Counters { stale: 1, ..Counters::default() };
+    for (case, promised, body) in [
+        ("a prepare for a lower ballot", ballot(4, 3), Body::Prepare),
+        ("a prepare for the ballot of another node", ballot(6, 2), Body::Prepare),
+        ("a batch for a ballot that node 1 has not led", ballot(4, 1), forward),
+        ("a response that no batch awaits", LEADER, FORWARDED),
+        ("fetched entries that are not committed", LEADER, fetched(&[EARLIER, LEADER])),
+        ("a fetched entry that differs from a committed one", LEADER, fetched(&[ballot(1, 2)])),
+    ] {
+        assert_only_counted(case, 3, message(promised, 1, body), stale);
+    }
+}
+
+#[test]
+pub fn a_message_of_a_stranger_another_epoch_or_a_rival_changes_only_its_counter() {
+    let none = Counters::default();
+    let strangers = Counters { strangers: 1, ..none };
+    assert_only_counted("a stranger's response", STRANGER, message(LEADER, 1, FORWARDED), strangers);
+    assert_only_counted("a stranger's nudge", STRANGER, message(LEADER, 1, Body::Nudge), strangers);
+
+    let other_epochs = Counters { other_epochs: 1, ..none };
+    assert_only_counted("a response of a later epoch", 3, in_a_later_epoch(LEADER, FORWARDED), other_epochs);
+    assert_only_counted("a commit of a later epoch", 3, in_a_later_epoch(LEADER, Body::Commit), other_epochs);
+
+    let prepare = message(ballot(6, 3), 1, Body::Prepare);
+    assert_only_counted("a prepare while the leader is alive", 3, prepare, Counters { sticky: 1, ..none });
 }
 
 /// Otherwise the node with the longest of the random timeouts would delay each failover.
@@ -325,10 +369,8 @@ pub fn a_leader_sends_no_more_than_its_window() {
     }
     lab.pass(ELECTION / 100);
 
-    let missing = Body::AnsweredRead { incarnation: 0, sequence: u64::MAX - 1, upto: Index(2) };
-    for request in [message(own, 0, fetch(3)), message(ballot(1, 1), 0, missing)] {
-        assert_eq!(exchange(&mut lab, 2, request.clone()), [], "{request:?}");
-    }
+    assert_eq!(exchange(&mut lab, 2, message(own, 0, fetch(3))), [], "the window is full");
+    assert_eq!(exchange(&mut lab, 2, message(ballot(1, 1), 0, missing_range(0, 2))), [], "a stale report");
 
     let sent = exchange(&mut lab, 2, message(own, 0, Body::Accepted { upto: Index(1) }));
     let prev = LogId { ballot: own, index: Index(2) };
@@ -342,8 +384,11 @@ fn heartbeat() -> Message {
 
 #[test]
 pub fn a_read_asks_again_only_if_its_entries_are_overdue() {
-    for (upto, pause, asks) in [(2, ELECTION / 2, true), (2, Duration::ZERO, false), (1, ELECTION / 2, false)]
-    {
+    for (case, upto, pause, asks) in [
+        ("a missing entry is overdue", 2, ELECTION / 2, true),
+        ("a missing entry may be in transit", 2, Duration::ZERO, false),
+        ("no entry is missing", 1, ELECTION / 2, false),
+    ] {
         let mut lab = following();
         lab.net.submit(id(1), Command::Read);
         lab.pass(ELECTION / 100);
@@ -353,30 +398,35 @@ pub fn a_read_asks_again_only_if_its_entries_are_overdue() {
 
         let sent = exchange(&mut lab, 2, heartbeat());
         let query = Body::AskRead { incarnation: 1, sequence: 2 };
-        assert_eq!(sent.contains(&query), asks, "up to {upto}, after {pause:?}");
+        assert_eq!(sent.contains(&query), asks, "{case}");
     }
 }
 
 #[test]
 pub fn a_large_batch_is_forwarded_again_unless_it_is_known_to_be_in_transit() {
-    for (is_link_slow, has_keepalive) in [(false, false), (false, true), (true, false)] {
-        let mut lab = following();
-        if is_link_slow {
-            lab.net.submit(id(1), Command::Propose(vec![7; 100_000].into()));
-            lab.pass(ELECTION / 2);
-            receive(&mut lab, 2, LEADER, 0, Body::Forwarded { incarnation: 1, sequence: 1, first: None });
-        }
-
+    let forward = |lab: &mut Lab, wait| {
         lab.net.submit(id(1), Command::Propose(vec![7; 100_000].into()));
-        lab.pass(ELECTION / 3);
-        if has_keepalive {
-            receive(&mut lab, 2, LEADER, 0, Body::Nudge);
-        }
+        lab.pass(wait);
+    };
+    let resends = |lab: &mut Lab| {
+        let sent = exchange(lab, 2, heartbeat());
+        sent.iter().any(|body| matches!(body, Body::Forward { .. }))
+    };
 
-        let sent = exchange(&mut lab, 2, heartbeat());
-        let is_resent = sent.iter().any(|body| matches!(body, Body::Forward { .. }));
-        assert_eq!(is_resent, !is_link_slow && !has_keepalive, "on a slow link: {is_link_slow}");
-    }
+    let mut lab = following();
+    forward(&mut lab, ELECTION / 3);
+    assert!(resends(&mut lab), "the batch may be lost");
+
+    let mut lab = following();
+    forward(&mut lab, ELECTION / 3);
+    receive(&mut lab, 2, LEADER, 0, Body::Nudge);
+    assert!(!resends(&mut lab), "the leader's keepalive shows that the batch is arriving");
+
+    let mut lab = following();
+    forward(&mut lab, ELECTION / 2);
+    receive(&mut lab, 2, LEADER, 0, FORWARDED);
+    forward(&mut lab, ELECTION / 3);
+    assert!(!resends(&mut lab), "the previous batch has taken longer");
 }
 
 /// The next leader may never fill that index.
@@ -421,7 +471,7 @@ pub fn a_candidate_retransmits_its_requests_and_compares_only_with_the_log_that_
     lab.pass(ELECTION / 2);
     assert!(lab.net.lost().iter().any(|(_, _, message)| message.body == fetch(1)));
 
-    assert_eq!(exchange(&mut lab, 3, Message { epoch: Index(9), ..message(own, 9, fetch(9)) }), [fetch(0)]);
+    assert_eq!(exchange(&mut lab, 3, in_a_later_epoch(own, fetch(9))), [fetch(0)]);
 }
 
 /// The sender of a request is behind, and waits in vain.
@@ -466,13 +516,12 @@ pub fn a_waiting_change_does_not_affect_the_nudges_of_voters_and_strangers() {
     let mut lab = following();
     lab.change_when_ready(id(1), &[1, 2, 3, 4]);
 
-    for (from, strangers) in [(4, 0), (9, 1)] {
+    for (from, strangers) in [(4, 0), (STRANGER, 1)] {
         receive(&mut lab, from, LEADER, 0, Body::Nudge);
-        assert_eq!(lab.status(id(1)).counters.strangers, strangers);
+        assert_eq!(lab.status(id(1)).counters.strangers, strangers, "after the nudge of node {from}");
     }
 
-    let from_a_later_epoch = Message { epoch: Index(9), ..message(LEADER, 9, Body::Nudge) };
-    assert_eq!(exchange(&mut lab, 3, from_a_later_epoch), [fetch(0)]);
+    assert_eq!(exchange(&mut lab, 3, in_a_later_epoch(LEADER, Body::Nudge)), [fetch(0)]);
 }
 
 /// Node 1 leads five voters, and has one entry that no other node has acknowledged.
@@ -495,48 +544,58 @@ pub fn a_leader_counts_the_copies_of_the_latest_and_of_earlier_forwarded_batches
     for (sequence, repeated) in [(1, 0), (2, 0), (1, 1), (2, 2)] {
         let forward = Body::Forward { incarnation: 1, sequence, entries: entries(&[Ballot::ZERO]) };
         receive(&mut lab, 2, own, 0, forward);
-        assert_eq!(lab.status(id(1)).counters.repeated_forwards, repeated);
+        assert_eq!(lab.status(id(1)).counters.repeated_forwards, repeated, "after batch {sequence}");
     }
 }
 
-/// The exhaustive search skips a state whose digest it has seen.
+/// Applies the input to a leader, once for node 2 and once for node 3. The exhaustive search skips a state whose digest
+/// it has seen, so the two must differ.
+#[track_caller]
+fn assert_digest_covers(case: &str, input: fn(&mut Lab, Ballot, u64)) {
+    let [first, second] = [2, 3].map(|node| {
+        let (mut lab, own) = leading();
+        input(&mut lab, own, node);
+        lab.pass(ELECTION / 100);
+        digest(lab.log(id(1)))
+    });
+    assert_ne!(first, second, "{case}");
+}
+
 #[test]
 pub fn the_digest_covers_commands_acknowledgements_and_transfers() {
-    let cases: [fn(&mut Lab, Ballot, u64); 6] = [
-        |lab, own, node| receive(lab, node, own, 0, Body::Accepted { upto: lab.status(id(1)).last.index }),
-        |lab, _, node| _ = lab.change_when_ready(id(1), &[1, node]),
-        |lab, _, node| {
-            for _ in 1..node {
-                lab.net.submit(id(1), Command::Read);
-            }
-        },
-        |lab, _, node| {
-            receive(lab, 2, LEADER, 0, heartbeat().body);
-            lab.net.submit(id(1), Command::Propose(node.to_string().into()));
-        },
-        |lab, _, node| {
-            receive(lab, 2, LEADER, 0, heartbeat().body);
-            receive(lab, 2, LEADER, 9, chunk(9, 0, 1, 1));
-            receive(lab, node, LEADER, 0, fetch(0));
-        },
-        |lab, own, node| {
-            lab.net.submit(id(1), Command::ChangeVoters(voters(&[1, 2, 3, 4])));
-            lab.pass(ELECTION / 100);
-            let last = lab.status(id(1)).last;
-            receive(lab, 2, own, 0, Body::Accepted { upto: last.index });
-            receive(lab, 3, own, 0, Body::Accepted { upto: last.index });
+    assert_digest_covers("which node has acknowledged", |lab, own, node| {
+        receive(lab, node, own, 0, Body::Accepted { upto: lab.status(id(1)).last.index });
+    });
 
-            let body = Body::Fetched { prev: last, entries: Entries::new() };
-            exchange(lab, node, Message { epoch: last.index, ..message(own, last.index.0, body) });
-        },
-    ];
-    for (nth, case) in cases.into_iter().enumerate() {
-        let digests = [2, 3].map(|node| {
-            let (mut lab, own) = leading();
-            case(&mut lab, own, node);
-            lab.pass(ELECTION / 100);
-            digest(lab.log(id(1)))
-        });
-        assert_ne!(digests[0], digests[1], "case {nth}");
-    }
+    assert_digest_covers("the voters of a waiting change", |lab, _, node| {
+        lab.change_when_ready(id(1), &[1, node]);
+    });
+
+    assert_digest_covers("the number of reads", |lab, _, node| {
+        for _ in 1..node {
+            lab.net.submit(id(1), Command::Read);
+        }
+    });
+
+    assert_digest_covers("the payload of a forwarded proposal", |lab, _, node| {
+        receive(lab, 2, LEADER, 0, heartbeat().body);
+        lab.net.submit(id(1), Command::Propose(node.to_string().into()));
+    });
+
+    assert_digest_covers("which node has fetched the snapshot", |lab, _, node| {
+        receive(lab, 2, LEADER, 0, heartbeat().body);
+        receive(lab, 2, LEADER, 9, snapshot(9));
+        receive(lab, node, LEADER, 0, fetch(0));
+    });
+
+    assert_digest_covers("which voter has reached the new epoch", |lab, own, node| {
+        lab.net.submit(id(1), Command::ChangeVoters(voters(&[1, 2, 3, 4])));
+        lab.pass(ELECTION / 100);
+        let last = lab.status(id(1)).last;
+        receive(lab, 2, own, 0, Body::Accepted { upto: last.index });
+        receive(lab, 3, own, 0, Body::Accepted { upto: last.index });
+
+        let body = Body::Fetched { prev: last, entries: Entries::new() };
+        exchange(lab, node, Message { epoch: last.index, ..message(own, last.index.0, body) });
+    });
 }

@@ -21,7 +21,7 @@ const REGROWN: &str = "completes a command after it has joined a bootstrapped cl
 pub(super) const OF_INPUTS: [&str; 7] =
     [KEEPALIVE, EMPTY_STATE, NOT_READY, CHANGED, FILLED, IMPORTED, REGROWN];
 
-/// A node has been told of a partial message.
+/// A node has been notified of a partial message.
 pub(super) fn count_keepalive(coverage: &mut Coverage, responds: bool) {
     add(coverage, &[(KEEPALIVE, responds)]);
 }

@@ -10,8 +10,9 @@ use super::{
         outcome,
     },
     EARLIER, LEADER, accept_after, ballot, chunk, entries, exchange, fetch, fetched, following,
-    in_the_second_epoch, message, receive, started,
+    in_a_later_epoch, in_the_second_epoch, message, receive, snapshot, started,
 };
+use crate::notices::{fetch_with_ranges, missing_range, readiness_probe, unknown_notice};
 
 #[test]
 pub fn a_snapshot_of_entries_that_are_not_delivered_is_rejected() {
@@ -38,7 +39,7 @@ pub fn a_snapshot_that_ends_before_its_epoch_is_ignored() {
 #[test]
 pub fn a_snapshot_of_an_earlier_epoch_is_ignored() {
     let mut lab = in_the_second_epoch();
-    lab.net.send(id(2), id(1), Message { epoch: Index(1), ..message(LEADER, 5, chunk(5, 0, 1, 1)) });
+    lab.net.send(id(2), id(1), Message { epoch: Index(1), ..message(LEADER, 5, snapshot(5)) });
     lab.pass(ELECTION / 10);
     assert_eq!(lab.status(id(1)).counters.nonsense, 1);
 
@@ -98,13 +99,12 @@ pub fn an_early_accept_is_written_once_the_missing_one_arrives() {
 #[test]
 pub fn a_leader_resends_for_a_range_or_for_a_fetch_without_the_mark() {
     let after = Index(1);
-    let requests = [
-        (Body::AnsweredRead { incarnation: after.0, sequence: u64::MAX - 1, upto: Index(9) }, true),
-        (Body::AnsweredRead { incarnation: after.0, sequence: u64::MAX - 2, upto: Index(9) }, false),
-        (Body::Fetch { after, held: Some((LogId::ZERO, 1)) }, false),
-        (Body::Fetch { after, held: None }, true),
-    ];
-    for (body, is_resent) in requests {
+    for (case, body, is_resent) in [
+        ("a missing range", missing_range(after.0, 9), true),
+        ("an unknown notice", unknown_notice(after.0, 9), false),
+        ("a fetch with the mark", fetch_with_ranges(after.0), false),
+        ("a fetch without the mark", fetch(after.0), true),
+    ] {
         let (mut lab, leader) = Lab::with_leader(3);
         while lab.status(leader).committed < after {
             lab.propose(leader, "arrives");
@@ -118,12 +118,12 @@ pub fn a_leader_resends_for_a_range_or_for_a_fetch_without_the_mark() {
 
         let ballot = lab.status(leader).ballot;
         let request = Message { epoch: Index::ZERO, ballot, committed: after, body };
-        lab.net.send(others(leader)[0], leader, request.clone());
+        lab.net.send(others(leader)[0], leader, request);
         lab.pass(ELECTION / 100);
 
         let has_entries = |body: &Body| matches!(body, Body::Accept { entries, .. } if !entries.is_empty());
         let sent = lab.net.lost();
-        assert_eq!(sent.iter().any(|(_, _, message)| has_entries(&message.body)), is_resent, "{request:?}");
+        assert_eq!(sent.iter().any(|(_, _, message)| has_entries(&message.body)), is_resent, "{case}");
     }
 }
 
@@ -161,21 +161,23 @@ pub fn a_full_log_fetches_nothing() {
 /// Its uncommitted entry is known to match only the log of its leader, node 2.
 #[test]
 pub fn a_follower_responds_once_and_fetches_only_what_it_lacks() {
-    let vote = Vote { epoch: Index::ZERO, ballot: LEADER };
-    let held = LogId { ballot: EARLIER, index: Index(1) };
-    for (from, epoch, request, response) in [
-        (2, 0, Body::Prepare, Some(Body::Promised { vote, last: Index(1) })),
-        (2, 0, Body::Ask, Some(Body::Answered { free: true })),
-        (3, 0, Body::Ask, Some(Body::Answered { free: false })),
-        (2, 0, accept_after(held, LEADER), Some(Body::Accepted { upto: Index(2) })),
-        (2, 0, accept_after(LogId { ballot: LEADER, ..held }, LEADER), Some(fetch(1))),
-        (3, 0, fetch(9), None),
-        (3, 9, Body::Fetch { after: Index(9), held: Some((LogId::ZERO, 0)) }, Some(fetch(0))),
+    let promise = Body::Promised { vote: Vote { epoch: Index::ZERO, ballot: LEADER }, last: Index(1) };
+    let after_entry_of = |ballot| accept_after(LogId { ballot, index: Index(1) }, LEADER);
+
+    for (case, from, request, response) in [
+        ("the leader's prepare", 2, Body::Prepare, Some(promise)),
+        ("the leader's pre-vote", 2, Body::Ask, Some(Body::Answered { free: true })),
+        ("another node's pre-vote", 3, Body::Ask, Some(Body::Answered { free: false })),
+        ("a matching accept", 2, after_entry_of(EARLIER), Some(Body::Accepted { upto: Index(2) })),
+        ("a conflicting accept", 2, after_entry_of(LEADER), Some(fetch(1))),
+        ("the fetch of a node that is ahead", 3, fetch(9), None),
     ] {
-        let mut lab = following();
-        let request = Message { epoch: Index(epoch), ..message(LEADER, 9, request) };
-        assert_eq!(exchange(&mut lab, from, request.clone()), response.as_slice(), "{request:?}");
+        let sent = exchange(&mut following(), from, message(LEADER, 9, request));
+        assert_eq!(sent, response.as_slice(), "{case}");
     }
+
+    let probe = in_a_later_epoch(LEADER, readiness_probe(9));
+    assert_eq!(exchange(&mut following(), 3, probe), [fetch(0)], "a probe from a later epoch");
 }
 
 #[test]
@@ -198,21 +200,27 @@ pub fn a_node_without_a_leader_fetches_from_one_node_at_a_time() {
 /// Node 2 has sent two of three chunks, an election timeout apart. Then a snapshot of one chunk arrives.
 #[test]
 pub fn a_transfer_is_replaced_only_if_its_sender_is_unresponsive_or_has_dropped_a_snapshot() {
-    for (second, pause, from, last, installs) in [
-        (chunk(5, 1, 3, 1), 2 * ELECTION, 3, 7, 0),
-        (chunk(5, 1, 3, 1), 3 * ELECTION, 3, 7, 1),
-        (chunk(5, 1, 3, 1), Duration::ZERO, 2, 4, 0),
-        (chunk(5, 1, 3, 1), Duration::ZERO, 2, 7, 1),
-        (chunk(6, 0, 3, 1), Duration::ZERO, 3, 7, 1),
-    ] {
+    let [older, current, newer, newest] = [4, 5, 6, 7];
+    let transfer = |second_chunk, pause| {
         let mut lab = started();
-        receive(&mut lab, 2, LEADER, 9, chunk(5, 0, 3, 1));
+        receive(&mut lab, 2, LEADER, 9, chunk(current, 0, 3));
         lab.pass(ELECTION);
-        receive(&mut lab, 2, LEADER, 9, second);
+        receive(&mut lab, 2, LEADER, 9, second_chunk);
         lab.pass(pause);
+        lab
+    };
+    let paused = |pause| transfer(chunk(current, 1, 3), pause);
+    let restarted = transfer(chunk(newer, 0, 3), Duration::ZERO);
 
-        receive(&mut lab, from, LEADER, 9, chunk(last, 0, 1, 1));
-        assert_eq!(lab.status(id(1)).counters.installs, installs, "{last} from {from} after {pause:?}");
+    for (case, mut lab, from, last, installs) in [
+        ("a transfer that has taken long may pause longer", paused(2 * ELECTION), 3, newest, 0),
+        ("the sender is unresponsive", paused(3 * ELECTION), 3, newest, 1),
+        ("an older snapshot of the sender arrives late", paused(Duration::ZERO), 2, older, 0),
+        ("the sender has a newer snapshot", paused(Duration::ZERO), 2, newest, 1),
+        ("the sender has dropped a snapshot before", restarted, 3, newest, 1),
+    ] {
+        receive(&mut lab, from, LEADER, 9, snapshot(last));
+        assert_eq!(lab.status(id(1)).counters.installs, installs, "{case}");
     }
 }
 
@@ -233,7 +241,7 @@ pub fn an_installed_snapshot_keeps_a_later_membership_change() {
     let payloads = [Payload::Data("a".into()), Payload::Voters(voters(&[1, 2]).into())];
     let entries = payloads.into_iter().map(|payload| Entry { ballot: LEADER, payload }).collect();
     receive(&mut lab, 2, LEADER, 0, Body::Accept { prev: LogId::ZERO, entries, found: Index::ZERO });
-    receive(&mut lab, 3, LEADER, 1, chunk(1, 0, 1, 1));
+    receive(&mut lab, 3, LEADER, 1, snapshot(1));
     receive(&mut lab, 2, LEADER, 2, Body::Commit);
     assert_eq!(*lab.log(id(1)).voters(), voters(&[1, 2]));
 }
@@ -243,7 +251,7 @@ pub fn an_installed_snapshot_keeps_a_later_membership_change() {
 pub fn a_joining_node_retransmits_its_request_before_an_election_timeout() {
     for parts in [1, 2] {
         let mut lab = Lab::with(&[1], &[2, 3], |_| {});
-        exchange(&mut lab, 2, message(LEADER, 9, chunk(5, 0, parts, 1)));
+        exchange(&mut lab, 2, message(LEADER, 9, chunk(5, 0, parts)));
         lab.pass(ELECTION / 2);
         assert!(matches!(lab.net.lost()[..], [(_, _, Message { body: Body::Fetch { .. }, .. })]), "{parts}");
     }
@@ -260,13 +268,13 @@ pub fn a_full_log_reports_a_gap_until_it_has_rejected_entries() {
     lab.allow(|_, _, _| false);
     receive(&mut lab, 2, LEADER, 3, accept_after(LogId { ballot: LEADER, index: Index(4) }, LEADER));
     let report = lab.intercept(1, 2, |body| matches!(body, Body::AnsweredRead { .. }));
-    assert_eq!(report.body, Body::AnsweredRead { incarnation: 3, sequence: u64::MAX - 1, upto: Index(4) });
+    assert_eq!(report.body, missing_range(3, 4), "only the entry 4 is missing");
 }
 
 #[test]
 pub fn an_accept_that_overlaps_with_the_snapshot_extends_the_log() {
     let mut lab = started();
-    receive(&mut lab, 3, LEADER, 2, chunk(2, 0, 1, 1));
+    receive(&mut lab, 3, LEADER, 2, snapshot(2));
     let accept = Body::Accept { prev: LogId::ZERO, entries: entries(&[LEADER; 3]), found: Index(1) };
     receive(&mut lab, 2, LEADER, 2, accept);
     assert_eq!(lab.status(id(1)).last.index, Index(3));
