@@ -21,8 +21,7 @@ fn cluster() -> (Lab, NodeId) {
     });
     let leader = lab.elect();
     lab.propose(leader, "a");
-    lab.propose(leader, "b");
-    lab.pass(4 * ELECTION);
+    lab.propose_and_pass(leader, "b", 4 * ELECTION);
     (lab, leader)
 }
 
@@ -110,8 +109,7 @@ pub fn a_fetched_snapshot_completes_the_own_one() {
     let node = id(leader.0 % 3 + 1);
     lab.net.lose(move |_, to, _| to == node);
     compact(&mut lab, node, 2);
-    lab.propose(leader, "c");
-    lab.pass(SYNC);
+    lab.propose_and_pass(leader, "c", SYNC);
     lab.net.submit(leader, Command::Compact { upto: Index(3), parts: vec!["state".into()] });
     lab.pass(SYNC);
     lab.net.lose(|_, _, _| false);

@@ -180,8 +180,7 @@ pub fn an_incomplete_snapshot_is_freed_when_the_entries_arrive() {
     let node = id(leader.0 % 3 + 1);
     let other = id((leader.0 + 1) % 3 + 1);
     lab.net.lose(move |from, to, _| (from, to) == (leader, node));
-    lab.propose(leader, "a");
-    lab.pass(ELECTION / 3);
+    lab.propose_and_pass(leader, "a", ELECTION / 3);
     lab.net.submit(other, Command::Compact { upto: Index(1), parts: vec![Bytes::from_static(CHUNK); 4] });
     lab.pass(4 * ELECTION);
     assert!(lab.log(node).refuses_snapshot().is_some());

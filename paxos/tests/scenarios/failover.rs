@@ -25,15 +25,12 @@ pub fn proposals_of_an_old_ballot_delay_no_outcome() {
     lab.pass(ELECTION);
     lab.net.lose(move |from, _, message| from == old && has_entries(message));
     for node in others(old) {
-        for _ in 0..5 {
-            lab.propose(node, "old");
-        }
+        lab.propose_many(node, "old", 5);
     }
     lab.pass(ELECTION / 30);
     lab.crash(old);
     let leader = lab.elect();
-    let tag = lab.propose(leader, "new");
-    lab.pass(ELECTION / 3);
+    let tag = lab.propose_and_pass(leader, "new", ELECTION / 3);
     assert_eq!(outcome(&lab, leader, tag), Some("proposed"));
 }
 
@@ -114,8 +111,7 @@ pub fn the_only_voter_commits_with_a_slow_disk() {
         lab.net.delay_disk(id(1), sync);
         lab.pass(20 * ELECTION);
         for _ in 0..3 {
-            let tag = lab.propose(id(1), "a");
-            lab.pass(sync + ELECTION / 3);
+            let tag = lab.propose_and_pass(id(1), "a", sync + ELECTION / 3);
             assert_eq!(outcome(&lab, id(1), tag), Some("proposed"), "{sync:?} per sync");
         }
         assert_eq!(lab.status(id(1)).counters.elections, 1);
@@ -129,12 +125,10 @@ fn heal_with_a_longer_log_on_the_former_leader(lab: &mut Lab) -> NodeId {
     lab.pass(ELECTION);
     lab.net.lose(move |from, to, _| from == former || to == former);
     lab.propose(former, "a");
-    lab.propose(former, "b");
-    lab.pass(7 * ELECTION);
+    lab.propose_and_pass(former, "b", 7 * ELECTION);
 
     let leader = lab.elect();
-    lab.propose(leader, "c");
-    lab.pass(ELECTION / 3);
+    lab.propose_and_pass(leader, "c", ELECTION / 3);
 
     lab.net.lose(|_, _, _| false);
     lab.net
@@ -204,15 +198,13 @@ pub fn a_proposal_ends_in_time_although_a_later_one_gets_a_lower_index() {
 
     // The former leader learns of the new one, but gets no entries that would replace its own.
     let leader = lab.elect();
-    lab.propose(leader, "e");
-    lab.pass(ELECTION);
+    lab.propose_and_pass(leader, "e", ELECTION);
     lab.allow(move |_, to, body| match body {
         Body::Accept { entries, .. } => to != former.0 || entries.is_empty(),
         Body::Fetched { .. } => false,
         _ => true,
     });
-    let later = lab.propose(former, "f");
-    lab.pass(10 * ELECTION);
+    let later = lab.propose_and_pass(former, "f", 10 * ELECTION);
 
     assert_eq!(lab.applied(leader), ["e", "f"]);
     assert_eq!(tags.map(|tag| outcome(&lab, former, tag)), [Some("unknown"); 4]);

@@ -151,8 +151,7 @@ fn two_without_snapshots() -> Lab {
 #[test]
 pub fn a_compacted_log_without_a_snapshot_keeps_its_indices_after_a_restart() {
     let mut lab = two_without_snapshots();
-    lab.propose(id(1), "new");
-    lab.pass(ELECTION);
+    lab.propose_and_pass(id(1), "new", ELECTION);
 
     for node in [1, 2].map(id) {
         lab.crash(node);
@@ -324,9 +323,7 @@ pub fn a_record_of_initial_voters_does_not_replace_a_snapshot() {
 fn restart_without_chunks(log_keep_entries: u64) -> Lab {
     let mut lab = Lab::with(&[1], &[1], |config| config.log_keep_entries = log_keep_entries);
     lab.elect();
-    for _ in 0..6 {
-        lab.propose(id(1), "old");
-    }
+    lab.propose_many(id(1), "old", 6);
     lab.pass(ELECTION);
     lab.compact(id(1), vec!["old state".into()]);
     lab.pass(ELECTION);
@@ -358,9 +355,7 @@ pub fn a_node_without_chunks_serves_its_next_snapshot() {
         lab.join(id(2), &[1]);
         lab.pass(10 * ELECTION);
 
-        for _ in 0..6 {
-            lab.propose(id(1), "new");
-        }
+        lab.propose_many(id(1), "new", 6);
         lab.pass(ELECTION);
         lab.compact(id(1), vec!["new state".into()]);
         lab.pass(20 * ELECTION);
@@ -413,8 +408,7 @@ pub fn a_new_cluster_starts_from_existing_state() {
         let change = lab.change_when_ready(id(1), &[1, 2, 3]);
         lab.pass(3 * ELECTION);
         assert_eq!(outcome(&lab, id(1), change), Some("proposed"));
-        lab.propose(id(3), "a");
-        lab.pass(ELECTION);
+        lab.propose_and_pass(id(3), "a", ELECTION);
         for node in [1, 2, 3].map(id) {
             let restored = lab.events(node).iter().find_map(|event| match event {
                 Event::Restore { snapshot } => {

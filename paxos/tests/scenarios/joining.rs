@@ -24,8 +24,7 @@ fn with_a_lagging_member() -> (Lab, LogId) {
     lab.pass(ELECTION);
     lab.net.lose(|from, to, _| from == id(1) || to == id(1));
     lab.pass(4 * ELECTION);
-    lab.propose(id(2), "a");
-    lab.pass(ELECTION);
+    lab.propose_and_pass(id(2), "a", ELECTION);
     let last = lab.status(id(2)).last;
     assert_eq!(last.index, Index(1));
     (lab, last)
@@ -35,8 +34,7 @@ fn with_a_lagging_member() -> (Lab, LogId) {
 fn decides_alone(lab: &mut Lab, node: NodeId) -> bool {
     lab.net.lose(move |from, to, _| from == node || to == node);
     lab.restart(node);
-    let tag = lab.propose(node, "other");
-    lab.pass(4 * ELECTION);
+    let tag = lab.propose_and_pass(node, "other", 4 * ELECTION);
     outcome(lab, node, tag) == Some("proposed")
 }
 
@@ -182,8 +180,7 @@ pub fn a_leader_that_installs_a_snapshot_does_not_nudge_itself() {
     lab.crash(id(3));
     let old_leader = lab.elect();
     let source = id(3 - old_leader.0);
-    lab.propose(old_leader, "a");
-    lab.pass(ELECTION);
+    lab.propose_and_pass(old_leader, "a", ELECTION);
     lab.compact(source, vec!["a".into()]);
     lab.pass(ELECTION);
     lab.crash(old_leader);

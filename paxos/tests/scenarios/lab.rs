@@ -131,6 +131,18 @@ impl Lab {
         self.net.submit(id, Command::Propose(text.into()))
     }
 
+    pub(super) fn propose_many(&mut self, id: NodeId, text: &'static str, count: usize) {
+        for _ in 0..count {
+            self.propose(id, text);
+        }
+    }
+
+    pub(super) fn propose_and_pass(&mut self, id: NodeId, text: &'static str, duration: Duration) -> Tag {
+        let tag = self.propose(id, text);
+        self.pass(duration);
+        tag
+    }
+
     /// Takes a snapshot of all that the node has delivered.
     pub(super) fn compact(&mut self, id: NodeId, parts: Vec<Bytes>) {
         let upto = self.status(id).delivered;

@@ -33,8 +33,7 @@ fn elect_among(lab: &mut Lab, ids: &'static [u64]) {
 }
 
 fn commit(lab: &mut Lab, leader: u64, text: &'static str) {
-    let tag = lab.propose(id(leader), text);
-    lab.pass(MOMENT);
+    let tag = lab.propose_and_pass(id(leader), text, MOMENT);
     assert_eq!(outcome(lab, id(leader), tag), Some("proposed"), "{text}");
 }
 

@@ -16,8 +16,7 @@ fn change(lab: &mut Lab, node: NodeId, ids: &[u64]) -> Option<&'static str> {
     let change = lab.change_when_ready(node, ids);
     for _ in 0..2 {
         lab.pass(3 * ELECTION);
-        let proposal = lab.propose(node, "b");
-        lab.pass(3 * ELECTION);
+        let proposal = lab.propose_and_pass(node, "b", 3 * ELECTION);
         assert_eq!(outcome(lab, node, proposal), Some("proposed"), "the cluster has stopped");
     }
     outcome(lab, node, change)
@@ -43,8 +42,7 @@ pub fn the_command_commits_before_the_new_voter_is_started() {
     assert!(lab.log(id(1)).voters().contains(id(2)));
     lab.join(id(2), &[1]);
     lab.pass(10 * ELECTION);
-    let proposal = lab.propose(id(2), "a");
-    lab.pass(ELECTION);
+    let proposal = lab.propose_and_pass(id(2), "a", ELECTION);
     assert_eq!(outcome(&lab, id(2), proposal), Some("proposed"));
 }
 
@@ -63,8 +61,7 @@ pub fn a_change_does_not_count_on_a_voter_whose_disk_hangs() {
     let [hung, _] = others(leader);
     lab.pass(ELECTION);
     lab.net.delay_disk(hung, Duration::MAX);
-    lab.propose(leader, "a");
-    lab.pass(ELECTION);
+    lab.propose_and_pass(leader, "a", ELECTION);
     assert_eq!(change(&mut lab, leader, &[leader.0, hung.0]), Some("refused"));
 }
 
@@ -76,15 +73,13 @@ pub fn a_change_does_not_count_on_an_idle_node_whose_disk_hangs() {
         let mut lab = Lab::with(&[1, 2, 3, 4], &[1, 2, 3], |_| {});
         let leader = lab.elect();
         let nodes = [leader, others(leader)[0], others(leader)[1], id(4)];
-        lab.propose(leader, "a");
-        lab.pass(3 * ELECTION);
+        lab.propose_and_pass(leader, "a", 3 * ELECTION);
         lab.net.delay_disk(nodes[hung], Duration::MAX);
         let change = lab.change_when_ready(nodes[asked], &[nodes[hung].0, nodes[other].0]);
         lab.pass(11 * ELECTION);
         assert_eq!(outcome(&lab, nodes[asked], change), Some("refused"), "{hung}, asked at {asked}");
         assert!(lab.net.unsynced(nodes[hung]).count() < 10, "probes pile up");
-        let proposal = lab.propose(nodes[2 - usize::from(hung == 2)], "b");
-        lab.pass(3 * ELECTION);
+        let proposal = lab.propose_and_pass(nodes[2 - usize::from(hung == 2)], "b", 3 * ELECTION);
         assert_eq!(outcome(&lab, nodes[2 - usize::from(hung == 2)], proposal), Some("proposed"));
     }
 }
@@ -131,15 +126,11 @@ pub fn a_removed_node_that_returns_only_polls() {
     let mut lab = Lab::with(&[1, 2, 3], &[1, 2, 3], |config| config.log_keep_entries = 5);
     let removed = lab.elect();
     lab.net.lose(move |from, to, _| from == removed || to == removed);
-    for _ in 0..20 {
-        lab.propose(removed, "lost");
-    }
+    lab.propose_many(removed, "lost", 20);
     lab.pass(4 * ELECTION);
     let stay = others(removed);
     assert_eq!(change(&mut lab, stay[0], &stay.map(|node| node.0)), Some("proposed"));
-    for _ in 0..10 {
-        lab.propose(stay[0], "a");
-    }
+    lab.propose_many(stay[0], "a", 10);
     lab.pass(ELECTION);
     for node in stay {
         let upto = lab.status(node).delivered;
@@ -192,16 +183,13 @@ pub fn a_joining_node_keeps_commands_until_it_is_a_voter() {
 pub fn a_change_waits_until_the_new_voters_have_the_log() {
     let mut lab = Lab::with(&[1], &[1], |config| config.batch_entries_max = 1);
     lab.elect();
-    for _ in 0..120 {
-        lab.propose(id(1), "a");
-    }
+    lab.propose_many(id(1), "a", 120);
     lab.pass(ELECTION);
     lab.net.delay(|_, _, _| Duration::from_millis(10)); // fetching takes 2.4 s
     lab.join(id(2), &[1]);
     let change = lab.change_when_ready(id(1), &[1, 2]);
     lab.pass(2 * ELECTION);
-    let proposal = lab.propose(id(1), "b");
-    lab.pass(ELECTION);
+    let proposal = lab.propose_and_pass(id(1), "b", ELECTION);
     assert_eq!(outcome(&lab, id(1), proposal), Some("proposed"), "the cluster has stopped");
     lab.pass(8 * ELECTION);
     assert_eq!(outcome(&lab, id(1), change), Some("proposed"));
@@ -212,9 +200,7 @@ pub fn a_change_waits_until_the_new_voters_have_the_log() {
 pub fn a_joining_node_gets_no_vote_while_it_is_far_behind() {
     let mut lab = Lab::with(&[1, 2, 3], &[1, 2, 3], |config| config.batch_entries_max = 1);
     let leader = lab.elect();
-    for _ in 0..250 {
-        lab.propose(leader, "a");
-    }
+    lab.propose_many(leader, "a", 250);
     lab.pass(ELECTION);
     // Fetching takes 5 s, and the voters respond to a probe before the joining node does.
     lab.net.delay(|from, to, _| Duration::from_millis(if from == id(4) || to == id(4) { 10 } else { 1 }));
@@ -260,8 +246,7 @@ pub fn a_forwarded_proposal_is_committed_or_rejected_during_a_change() {
         let ids = [follower.0, if stays { leader.0 } else { third.0 }];
         lab.net.submit(leader, Command::ChangeVoters(voters(&ids)));
         lab.pass(Duration::from_millis(after));
-        let tag = lab.propose(follower, "a");
-        lab.pass(6 * ELECTION);
+        let tag = lab.propose_and_pass(follower, "a", 6 * ELECTION);
         let expected = if lab.applied(follower).is_empty() { "refused" } else { "proposed" };
         assert_eq!(outcome(&lab, follower, tag), Some(expected), "after {after} ms");
     }
@@ -274,8 +259,7 @@ pub fn a_former_leader_does_not_reject_proposals_that_it_has_appended() {
     let [follower, _] = others(leader);
     lab.pass(ELECTION);
     lab.net.lose(|_, _, message| matches!(message.body, Body::Forward { .. }));
-    let tag = lab.propose(follower, "a");
-    lab.pass(Duration::ZERO);
+    let tag = lab.propose_and_pass(follower, "a", Duration::ZERO);
     let (from, to, forward) = lab.net.lost().pop().expect("the batch");
     lab.net.lose(|_, _, message| matches!(message.body, Body::Forwarded { .. }));
     lab.net.send(from, to, forward.clone());
@@ -296,8 +280,7 @@ pub fn an_overdue_batch_is_not_retransmitted_in_the_next_ballot() {
     let [follower, _] = others(leader);
     lab.pass(ELECTION);
     lab.net.lose(|_, _, message| matches!(message.body, Body::Forwarded { .. }));
-    lab.propose(follower, "a");
-    lab.pass(Duration::from_millis(5));
+    lab.propose_and_pass(follower, "a", Duration::from_millis(5));
 
     let promised = |lab: &Lab| lab.net.disk(follower).expect("a known node").promised;
     let old_ballot = promised(&lab);
@@ -370,8 +353,7 @@ pub fn a_node_that_was_replaced_while_down_learns_of_it_while_its_replacement_le
 
         lab.net.lose(|_, _, _| false);
         lab.start(replaced);
-        let tag = lab.propose(replaced, "a");
-        lab.pass(3 * ELECTION);
+        let tag = lab.propose_and_pass(replaced, "a", 3 * ELECTION);
 
         assert_eq!(lab.leader(), Some(id(4)));
         let end = lab.events(replaced).iter().find(|event| event.tag() == Some(tag));
@@ -398,8 +380,7 @@ pub fn a_change_is_confirmed_only_once_its_own_epoch_is_durable() {
     lab.crash(new);
     lab.net.delay_disk(new, Duration::from_millis(1));
     lab.start(new);
-    let write = lab.propose(new, "x");
-    lab.pass(7 * ELECTION);
+    let write = lab.propose_and_pass(new, "x", 7 * ELECTION);
     assert_eq!(outcome(&lab, new, write), Some("proposed"), "the new voter must know the confirmed change");
 }
 

@@ -78,14 +78,12 @@ pub fn followers_with_clients_learn_of_commits_immediately() {
         let (mut lab, leader) = Lab::with_leader(3);
         let follower = if leader == id(1) { id(2) } else { id(1) };
         lab.pass(40 * ELECTION);
-        lab.propose(leader, "w");
-        lab.pass(soon);
+        lab.propose_and_pass(leader, "w", soon);
         assert!(lab.applied(follower).is_empty(), "without clients, it learns of commits by heartbeats");
         let tag = lab.net.submit(follower, command);
         lab.pass(soon);
         assert!(matches!(outcome(&lab, follower, tag), Some("proposed" | "readable")));
-        lab.propose(leader, "y");
-        lab.pass(soon);
+        lab.propose_and_pass(leader, "y", soon);
         assert_eq!(lab.applied(follower), lab.applied(leader));
     }
 }
@@ -94,8 +92,7 @@ pub fn followers_with_clients_learn_of_commits_immediately() {
 #[test]
 pub fn a_late_promise_lowers_nothing() {
     let (mut lab, first) = Lab::with_leader(3);
-    lab.propose(first, "a");
-    lab.pass(ELECTION);
+    lab.propose_and_pass(first, "a", ELECTION);
     lab.crash(first);
 
     // The promise of the old leader, which has the longest log, is delayed while the others elect and commit.
@@ -103,8 +100,7 @@ pub fn a_late_promise_lowers_nothing() {
     lab.net.lose(move |from, _, message| from == first && matches!(message.body, Body::Promised { .. }));
     let second = lab.elect();
     assert_ne!(second, first);
-    lab.propose(second, "b");
-    lab.pass(ELECTION / 2);
+    lab.propose_and_pass(second, "b", ELECTION / 2);
     let before = [1, 2, 3].map(|node| lab.status(id(node)).committed);
     lab.net.lose(|_, _, _| false);
     let late = lab.net.lost();
@@ -127,8 +123,7 @@ pub fn a_late_promise_lowers_nothing() {
 pub fn a_removed_node_decides_nothing() {
     let mut lab = Lab::with(&[1, 2, 3, 4], &[1, 2, 3], |_| {});
     let removed = lab.elect();
-    lab.propose(removed, "a");
-    lab.pass(ELECTION);
+    lab.propose_and_pass(removed, "a", ELECTION);
 
     // The others elect a leader and replace the one that is cut off by node 4.
     lab.net.lose(move |from, to, _| from == removed || to == removed);
@@ -140,13 +135,11 @@ pub fn a_removed_node_decides_nothing() {
     lab.pass(4 * ELECTION);
     assert_eq!(outcome(&lab, leader, change), Some("proposed"));
     let next = lab.elect();
-    lab.propose(next, "b");
-    lab.pass(ELECTION);
+    lab.propose_and_pass(next, "b", ELECTION);
 
     // After reconnecting, it proposes immediately, and campaigns as long as it considers itself a voter.
     lab.net.lose(|_, _, _| false);
-    let tag = lab.propose(removed, "stale");
-    lab.pass(20 * ELECTION);
+    let tag = lab.propose_and_pass(removed, "stale", 20 * ELECTION);
     assert_ne!(outcome(&lab, removed, tag), Some("proposed"));
     for node in [1, 2, 3, 4].map(id) {
         assert_eq!(lab.applied(node), ["a", "b"], "at {node}");
@@ -177,8 +170,7 @@ pub fn compacted_entries_are_not_decided_again() {
     let behind = if first == id(3) { id(2) } else { id(3) };
     lab.net.lose(move |from, to, _| from == behind || to == behind);
     lab.propose(first, "a");
-    lab.propose(first, "b");
-    lab.pass(ELECTION);
+    lab.propose_and_pass(first, "b", ELECTION);
     for node in [1, 2, 3].map(id).into_iter().filter(|node| *node != behind) {
         let parts = vec![Bytes::from_static(b"a"), Bytes::from_static(b"b")];
         lab.net.submit(node, Command::Compact { upto: Index(2), parts });
@@ -195,8 +187,7 @@ pub fn compacted_entries_are_not_decided_again() {
         _ => false,
     });
     assert!(restored, "{:?}", lab.events(behind));
-    lab.propose(behind, "c");
-    lab.pass(ELECTION);
+    lab.propose_and_pass(behind, "c", ELECTION);
     assert_eq!(lab.status(behind).committed, Index(3));
 }
 
@@ -211,8 +202,7 @@ pub fn a_node_cut_off_from_the_leader_catches_up_through_others() {
     }
     .map(id);
     lab.net.lose(move |from, to, _| [(leader, far), (far, leader)].contains(&(from, to)));
-    lab.propose(leader, "a");
-    lab.pass(4 * ELECTION);
+    lab.propose_and_pass(leader, "a", 4 * ELECTION);
     assert_eq!(lab.applied(far), ["a"]);
     assert_eq!(lab.leader(), Some(leader), "the far node has not disturbed it");
     assert_eq!(lab.status(relay).leader, Some(leader));
@@ -224,8 +214,7 @@ pub fn a_change_of_voters_is_the_last_entry_of_its_epoch() {
     let mut lab = Lab::with(&[1, 2, 3, 4, 5], &[1, 2, 3], |_| {});
     let leader = lab.elect();
     let change = lab.net.submit(leader, Command::ChangeVoters(voters(&[3, 4, 5])));
-    let after = lab.propose(leader, "a");
-    lab.pass(10 * ELECTION);
+    let after = lab.propose_and_pass(leader, "a", 10 * ELECTION);
     assert_eq!(outcome(&lab, leader, change), Some("proposed"));
     assert_eq!(outcome(&lab, leader, after), Some("proposed"));
     for node in [1, 2, 3, 4, 5].map(id) {
@@ -242,8 +231,7 @@ pub fn a_change_of_voters_is_the_last_entry_of_its_epoch() {
 pub fn the_new_voters_can_go_on_without_the_old_ones() {
     let mut lab = Lab::with(&[1, 2, 3, 4, 5, 6], &[1, 2, 3], |_| {});
     let leader = lab.elect();
-    lab.propose(leader, "a");
-    lab.pass(2 * ELECTION);
+    lab.propose_and_pass(leader, "a", 2 * ELECTION);
     let change = lab.net.submit(leader, Command::ChangeVoters(voters(&[4, 5, 6])));
     while outcome(&lab, leader, change).is_none() {
         lab.pass(Duration::from_millis(1));
@@ -257,8 +245,7 @@ pub fn the_new_voters_can_go_on_without_the_old_ones() {
     }
     lab.pass(10 * ELECTION);
     let leader = lab.leader().expect("one of the new voters leads");
-    lab.propose(leader, "b");
-    lab.pass(ELECTION);
+    lab.propose_and_pass(leader, "b", ELECTION);
     assert_eq!(lab.applied(leader), ["a", "b"]);
 }
 
@@ -297,8 +284,7 @@ pub fn a_remaining_member_reads_the_writes_of_new_members() {
     assert_eq!(outcome(&lab, stays, change), Some("proposed"));
     lab.net.lose(move |from, to, _| from == stays || to == stays);
     lab.pass(10 * ELECTION);
-    let write = lab.propose(id(3), "a");
-    lab.pass(10 * ELECTION);
+    let write = lab.propose_and_pass(id(3), "a", 10 * ELECTION);
     assert_eq!(outcome(&lab, id(3), write), Some("proposed"));
     lab.net.lose(|_, _, _| false);
     let read = lab.net.submit(stays, Command::Read);
@@ -344,8 +330,7 @@ pub fn a_log_that_was_larger_has_capacity_after_a_restart() {
         lab.pass(ELECTION);
         lab.adjust(id(1), |config| config.log_bytes_max = log_bytes_max);
         lab.elect();
-        let proposal = lab.propose(id(1), "a");
-        lab.pass(ELECTION);
+        let proposal = lab.propose_and_pass(id(1), "a", ELECTION);
         assert_eq!(outcome(&lab, id(1), proposal), Some("proposed"));
     }
 }
@@ -396,8 +381,7 @@ pub fn a_node_takes_snapshots_up_to_its_limit() {
         let mut lab = Lab::with(&[1, 2, 3], &[1, 2, 3], |config| config.log_keep_entries = 0);
         lab.crash(id(3));
         let leader = lab.elect();
-        lab.propose(leader, "a");
-        lab.pass(ELECTION);
+        lab.propose_and_pass(leader, "a", ELECTION);
         for node in [1, 2].map(id) {
             let upto = lab.status(node).delivered;
             lab.net.submit(node, Command::Compact { upto, parts: vec!["ten bytes.".into(); 100] });
@@ -425,8 +409,7 @@ pub fn a_change_from_earlier_voters_is_rejected() {
     let leader = lab.elect();
     let first = lab.net.submit(leader, Command::ChangeVoters(voters(&[1, 2, 3, 4])));
     let second = lab.net.submit(leader, Command::ChangeVoters(voters(&[1, 2, 3, 5])));
-    let proposal = lab.propose(leader, "a");
-    lab.pass(10 * ELECTION);
+    let proposal = lab.propose_and_pass(leader, "a", 10 * ELECTION);
     let outcomes = [first, second, proposal].map(|tag| outcome(&lab, leader, tag));
     assert_eq!(outcomes, [Some("proposed"), Some("refused"), Some("proposed")]);
     assert!(lab.log(leader).voters().contains(id(4)));
@@ -439,8 +422,7 @@ pub fn overtaken_chunks_of_a_snapshot_are_kept() {
     let leader = lab.elect();
     let behind = if leader == id(3) { id(2) } else { id(3) };
     lab.crash(behind);
-    lab.propose(leader, "a");
-    lab.pass(ELECTION);
+    lab.propose_and_pass(leader, "a", ELECTION);
     for node in [1, 2, 3].map(id).into_iter().filter(|node| *node != behind) {
         let parts = vec![Bytes::from_static(b"part"); 400];
         lab.net.submit(node, Command::Compact { upto: Index(1), parts });
@@ -459,8 +441,7 @@ pub fn a_snapshot_keeps_the_votes_above_it() {
     let mut lab = Lab::with(&[1, 2, 3], &[1, 2, 3], |config| config.log_keep_entries = 0);
     let leader = lab.elect();
     lab.propose(leader, "a");
-    lab.propose(leader, "b");
-    lab.pass(ELECTION);
+    lab.propose_and_pass(leader, "b", ELECTION);
     for node in [1, 2, 3].map(id) {
         lab.net.submit(node, Command::Compact { upto: Index(1), parts: vec![Bytes::from_static(b"a")] });
     }
@@ -495,8 +476,7 @@ pub fn messages_of_non_members_and_of_absurd_ballots_are_counted_and_ignored() {
 #[test]
 pub fn a_single_node_works_alone() {
     let mut lab = Lab::new(1);
-    let tag = lab.propose(id(1), "a");
-    lab.pass(3 * ELECTION);
+    let tag = lab.propose_and_pass(id(1), "a", 3 * ELECTION);
     assert_eq!(
         (outcome(&lab, id(1), tag), lab.applied(id(1))),
         (Some("proposed"), vec![Bytes::from_static(b"a")])
@@ -510,8 +490,8 @@ pub fn outcomes_without_a_quorum_are_honest() {
     lab.net.lose(|_, _, _| true);
     let [sent, read] = [lab.propose(leader, "a"), lab.net.submit(leader, Command::Read)];
     lab.pass(4 * ELECTION);
-    let late = lab.propose(leader, "b");
-    lab.pass(Config::new(leader, voters(&[1, 2, 3])).outcome_timeout + ELECTION);
+    let late =
+        lab.propose_and_pass(leader, "b", Config::new(leader, voters(&[1, 2, 3])).outcome_timeout + ELECTION);
     assert_eq!(outcome(&lab, leader, sent), Some("unknown"));
     assert_eq!(outcome(&lab, leader, read), Some("refused"));
     let refused = lab.events(leader).iter().any(|event| match event {
@@ -564,8 +544,7 @@ pub fn a_vote_for_a_part_of_the_log_does_not_count() {
 
     lab.net.lose(|from, _, message| rivals(from, message, 5));
     assert_eq!(lab.elect(), id(5));
-    lab.propose(id(5), "d");
-    lab.pass(ELECTION);
+    lab.propose_and_pass(id(5), "d", ELECTION);
     assert_eq!(lab.applied(id(5)), ["a", "b", "c", "d"]);
 }
 
@@ -589,8 +568,7 @@ pub fn a_prefix_of_an_adopted_log_is_not_committed() {
         rivals(from, message, 5) || from == id(5) && accepts || from == id(2) || to == id(2)
     });
     assert_eq!(lab.elect(), id(5));
-    lab.propose(id(5), "x");
-    lab.pass(ELECTION / 2);
+    lab.propose_and_pass(id(5), "x", ELECTION / 2);
     lab.crash(id(5));
 
     lab.net.lose(|from, _, message| rivals(from, message, 2) || from == id(2) && is_later_entry(message));
@@ -620,16 +598,14 @@ pub fn a_response_to_an_earlier_ballot_commits_nothing() {
     });
     assert_eq!(lab.elect(), id(1));
     let first = lab.status(id(1)).ballot;
-    lab.propose(id(1), "a");
-    lab.pass(ELECTION / 2);
+    lab.propose_and_pass(id(1), "a", ELECTION / 2);
     lab.crash(id(1));
 
     lab.net.lose(move |from, to, message| {
         rivals(from, message, 5) || from == id(2) || is_elsewhere(to, message, 2)
     });
     assert_eq!(lab.elect(), id(5));
-    lab.propose(id(5), "x");
-    lab.pass(ELECTION / 2);
+    lab.propose_and_pass(id(5), "x", ELECTION / 2);
     lab.crash(id(5));
 
     lab.start(id(1));

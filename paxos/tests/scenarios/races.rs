@@ -364,9 +364,7 @@ pub fn a_leader_sends_no_more_than_its_window() {
     });
     let own = campaign(&mut lab, EARLIER);
     receive(&mut lab, 2, own, 0, Body::Promised { vote: Vote::default(), last: Index::ZERO });
-    for _ in 0..3 {
-        lab.propose(id(1), "a");
-    }
+    lab.propose_many(id(1), "a", 3);
     lab.pass(ELECTION / 100);
 
     assert_eq!(exchange(&mut lab, 2, message(own, 0, fetch(3))), [], "the window is full");
@@ -433,8 +431,7 @@ pub fn a_large_batch_is_forwarded_again_unless_it_is_known_to_be_in_transit() {
 #[test]
 pub fn a_proposal_that_a_former_leader_has_not_replicated_ends_as_unknown_immediately() {
     let mut lab = following();
-    let tag = lab.propose(id(1), "b");
-    lab.pass(ELECTION / 100);
+    let tag = lab.propose_and_pass(id(1), "b", ELECTION / 100);
     exchange(&mut lab, 3, Message { ballot: ballot(6, 3), ..heartbeat() });
 
     let response = Body::Forwarded { incarnation: 1, sequence: 1, first: Some(Index(2)) };
@@ -484,7 +481,7 @@ pub fn only_a_request_of_an_earlier_epoch_gets_a_response() {
 
 #[test]
 pub fn a_restarted_node_delivers_nothing_before_its_first_wake() {
-    let mut lab = following();
+    let lab = following();
     let image = lab.net.disk(id(1)).expect("its own records").clone();
     let mut log = Log::recover(Config::new(id(1), voters(&[1, 2, 3])), image, 0, Time::ZERO).expect("valid");
 
@@ -532,8 +529,7 @@ fn leading() -> (Lab, Ballot) {
     lab.pass(ELECTION);
 
     lab.allow(|_, _, _| false);
-    lab.propose(id(1), "a");
-    lab.pass(ELECTION / 100);
+    lab.propose_and_pass(id(1), "a", ELECTION / 100);
     let own = lab.status(id(1)).ballot;
     (lab, own)
 }

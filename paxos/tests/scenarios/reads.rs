@@ -16,8 +16,7 @@ pub fn a_read_does_not_wait_for_the_entries_of_a_deposed_leader() {
     let (mut lab, old) = Lab::with_leader(3);
     let is_old = move |from, to| from == old || to == old;
     lab.net.lose(move |from, to, _| is_old(from, to));
-    lab.propose(old, "lost");
-    lab.pass(10 * ELECTION);
+    lab.propose_and_pass(old, "lost", 10 * ELECTION);
     let new = lab.leader().expect("the other two elect one of them");
     assert_ne!(new, old);
     let reader = [1, 2, 3].map(id).into_iter().find(|node| ![old, new].contains(node)).expect("three nodes");

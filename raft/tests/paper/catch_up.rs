@@ -57,9 +57,7 @@ pub(crate) fn one_snapshot_is_enough_despite_compactions() {
     for _ in 0..10 {
         write_and_compact(&mut lab);
     }
-    lab.heal();
-    lab.run_heartbeats(id(1), 10);
-    lab.assert_agreed();
+    lab.assert_agreed_after_healing(id(1), 10);
     write_and_compact(&mut lab);
     assert_eq!(lab.status(id(3)).snapshot, begun);
     assert!(is_compacted(&lab));
@@ -227,9 +225,7 @@ pub(crate) fn a_dead_member_holds_no_obsolete_snapshot() {
     write_and_compact(&mut lab);
     assert_eq!(Arc::strong_count(&memory), 1);
 
-    lab.heal();
-    lab.run_heartbeats(id(1), 10);
-    lab.assert_agreed();
+    lab.assert_agreed_after_healing(id(1), 10);
     assert_eq!(lab.status(id(3)).counters.installs, 1);
 }
 
@@ -242,9 +238,7 @@ pub(crate) fn a_snapshot_without_its_log_is_not_sent() {
     for _ in 0..20 {
         write_and_compact(&mut lab);
     }
-    lab.heal();
-    lab.run_heartbeats(id(1), 10);
-    lab.assert_agreed();
+    lab.assert_agreed_after_healing(id(1), 10);
     assert_eq!(lab.status(id(3)).counters.installs, 1);
 }
 
@@ -324,9 +318,7 @@ pub(crate) fn a_hung_disk_takes_one_snapshot() {
 pub(crate) fn a_replay_takes_one_snapshot() {
     let mut lab = Lab::with(&[&[]], |config| config.batch_entries_max = 1);
     lab.elect(id(1));
-    for _ in 0..100 {
-        lab.propose_and_run(id(1), "an entry of 64 bytes with header");
-    }
+    lab.propose_singly(id(1), "an entry of 64 bytes with header", 100);
     lab.restart_with(id(1), |config| config.log_bytes_max = 1_280);
     lab.expect_checkpoints(id(1));
     let mut snapshots = 0;

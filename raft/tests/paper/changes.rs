@@ -28,8 +28,7 @@ pub(crate) fn an_unresponsive_member_does_not_join() {
     let change = lab.change(id(1), |members| members.add(id(2), "nowhere"));
     lab.run();
     lab.run_heartbeats(id(1), 10);
-    let write = lab.propose(id(1), "on");
-    lab.run();
+    let write = lab.propose_and_run(id(1), "on");
     assert!(is_done(&lab, change));
     assert!(is_done(&lab, write));
     assert_eq!(lab.voters(id(1)), [1]);
@@ -97,8 +96,7 @@ pub(crate) fn a_change_waits_for_a_majority() {
     lab.change(id(1), |members| members.remove(id(3)));
     lab.run();
     lab.run_heartbeats(id(1), 4);
-    let write = lab.propose(id(1), "on");
-    lab.run();
+    let write = lab.propose_and_run(id(1), "on");
     assert!(is_done(&lab, write));
 
     lab.heal();
@@ -284,8 +282,7 @@ pub(crate) fn an_older_version_is_not_removed_without_a_majority() {
     lab.lose(move |packet| is_old(packet) || [packet.from, packet.to].contains(&id(2)));
     lab.run_heartbeats(id(1), usize::try_from(ELECTION.as_millis() / HEARTBEAT.as_millis()).unwrap_or(0) + 2);
     let refused = lab.change(id(1), |members| members.remove(id(3)));
-    let write = lab.propose(id(1), "on");
-    lab.run();
+    let write = lab.propose_and_run(id(1), "on");
     let silent = Refusal::Silent { node: id(3) };
     assert!(matches!(lab.outcome(refused), Some(Event::Refused { refusal, .. }) if *refusal == silent));
     assert!(is_done(&lab, write));
@@ -334,8 +331,7 @@ pub(crate) fn learners_decide_nothing() {
 pub(crate) fn an_unresponsive_learner_delays_nothing() {
     let mut lab = with_learners();
     lab.isolate(id(5));
-    let write = lab.propose(id(4), "x");
-    lab.run();
+    let write = lab.propose_and_run(id(4), "x");
     let read = lab.read(id(4));
     lab.run();
     assert!(matches!(lab.outcome(read), Some(Event::Readable { .. })));
@@ -355,8 +351,7 @@ pub(crate) fn a_leader_can_become_a_learner() {
     lab.change(id(1), |members| members.add_learner(id(1), "one"));
     lab.run();
     let next = if lab.role(id(2)) == Role::Leader { id(2) } else { id(3) };
-    let write = lab.propose(next, "on");
-    lab.run();
+    let write = lab.propose_and_run(next, "on");
     lab.run_heartbeats(next, 1);
     assert!(is_done(&lab, write));
     assert_eq!(lab.applied(id(1)), ["on"]);
@@ -559,8 +554,7 @@ fn joint_voters_that_are_fixed_stay() {
     let mut lab = Lab::with(&[&[][..]; 5], |config| config.voters = voters.clone());
     lab.elect(id(1));
     lab.run_heartbeats(id(1), 3);
-    let write = lab.propose(id(1), "a");
-    lab.run();
+    let write = lab.propose_and_run(id(1), "a");
     assert!(matches!(lab.outcome(write), Some(Event::Proposed { .. })));
     assert_eq!(*lab.raft(id(1)).members().voters(), voters);
 }

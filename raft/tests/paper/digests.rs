@@ -20,8 +20,7 @@ fn digest_after<R>(leader: u64, input: impl FnOnce(&mut Lab) -> R) -> u64 {
     let mut lab = led(3, 3);
     lab.hand_over_to(id(1), id(leader));
     lab.run();
-    lab.propose(id(1), "in flight");
-    lab.flush(id(1));
+    lab.propose_and_flush(id(1), "in flight");
 
     input(&mut lab);
     lab.flush(id(1));

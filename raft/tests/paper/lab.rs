@@ -518,9 +518,23 @@ impl Lab {
         self.submit(id, propose(data))
     }
 
-    pub fn propose_and_run(&mut self, id: NodeId, data: &'static str) {
-        self.propose(id, data);
+    pub fn propose_and_flush(&mut self, id: NodeId, data: &'static str) -> Tag {
+        let tag = self.propose(id, data);
+        self.flush(id);
+        tag
+    }
+
+    pub fn propose_and_run(&mut self, id: NodeId, data: &'static str) -> Tag {
+        let tag = self.propose(id, data);
         self.run();
+        tag
+    }
+
+    /// Makes this many proposals, each in a batch of its own.
+    pub fn propose_singly(&mut self, id: NodeId, data: &'static str, count: usize) {
+        for _ in 0..count {
+            self.propose_and_run(id, data);
+        }
     }
 
     /// Proposes a change of this node's current membership.
@@ -575,6 +589,12 @@ impl Lab {
         let upto = self.status(id).delivered;
         let parts = parts.iter().map(|part| Bytes::from_static(part.as_bytes())).collect();
         self.submit(id, Command::Compact { upto, parts })
+    }
+
+    pub fn assert_agreed_after_healing(&mut self, leader: NodeId, heartbeats: usize) {
+        self.heal();
+        self.run_heartbeats(leader, heartbeats);
+        self.assert_agreed();
     }
 
     /// Checks that all nodes have the same log and have delivered all of it.

@@ -86,9 +86,7 @@ pub(crate) fn the_new_snapshot_has_the_committed_membership() {
 fn the_new_snapshot_reaches_a_follower_that_replays_in_mid_transfer() {
     let mut lab = with_long_logs();
     lab.isolate(id(3));
-    for _ in 0..3 {
-        lab.propose_and_run(id(1), "missed");
-    }
+    lab.propose_singly(id(1), "missed", 3);
     let state = restart_and_replay(&mut lab, id(1));
 
     lab.lose(|packet| matches!(packet.message.body, Body::Snapshot { part: 10.., .. }));
@@ -133,9 +131,7 @@ fn uncommitted_entries_do_not_make_a_replay_long() {
     let mut lab = with_long_logs();
     lab.compact(id(1), &OLD_STATE);
     lab.isolate(id(1));
-    for _ in 0..40 {
-        lab.propose_and_run(id(1), "uncommitted");
-    }
+    lab.propose_singly(id(1), "uncommitted", 40);
 
     lab.restart_with(id(1), |config| config.log_bytes_max = 1_000);
     lab.expect_checkpoints(id(1));

@@ -70,8 +70,7 @@ pub(crate) fn a_wiped_follower_catches_up_and_can_lead() {
 fn cluster_with_forgotten_write() -> Lab {
     let mut lab = cluster(3);
     lab.isolate(id(2));
-    let write = lab.propose(id(1), "b");
-    lab.run();
+    let write = lab.propose_and_run(id(1), "b");
     assert!(matches!(lab.outcome(write), Some(Event::Proposed { .. })));
 
     lab.crash(id(1), usize::MAX);

@@ -50,9 +50,7 @@ fn two_histories(has_later_term: bool) -> Lab {
         lab.hand_over_to(id(1), id(2));
         lab.run();
     }
-    for _ in 0..3 {
-        lab.propose_and_run(id(2), "lost");
-    }
+    lab.propose_singly(id(2), "lost", 3);
 
     lab.crash(id(3), usize::MAX);
     for (node, copy) in copies {
@@ -87,8 +85,7 @@ pub(crate) fn a_node_with_another_history_stops_and_keeps_its_log() {
     }
     assert_eq!(lab.disk(id(3)).entries, entries);
 
-    let write = lab.propose(id(1), "y");
-    lab.run();
+    let write = lab.propose_and_run(id(1), "y");
     assert!(matches!(lab.outcome(write), Some(Event::Proposed { .. })));
 }
 
@@ -277,9 +274,7 @@ pub(crate) fn a_follower_that_rejoins_is_not_reported() {
     lab.run_heartbeats(id(1), 20);
     assert!(!reports_loss(&lab));
 
-    lab.heal();
-    lab.run_heartbeats(id(1), 20);
-    lab.assert_agreed();
+    lab.assert_agreed_after_healing(id(1), 20);
 }
 
 /// The follower is cut off, so no acknowledgement ends the suspicion.
@@ -319,8 +314,7 @@ pub(crate) fn a_restored_follower_takes_no_committed_entry_for_its_new_write() {
     lab.elect(id(1));
     let mut lab = with_reused_batch_number(lab);
 
-    let write = lab.propose(id(2), "old");
-    lab.run();
+    let write = lab.propose_and_run(id(2), "old");
     lab.hand_over_to(id(1), id(3));
     lab.run();
     lab.run_heartbeats(id(3), 2);
@@ -334,8 +328,7 @@ pub(crate) fn a_leader_takes_no_other_batch_with_the_same_number_for_a_duplicate
     lab.lose(carries_entries); // the old write stays uncommitted
     let mut lab = with_reused_batch_number(lab);
 
-    let write = lab.propose(id(2), "new");
-    lab.run();
+    let write = lab.propose_and_run(id(2), "new");
     lab.heal();
     lab.run_heartbeats(id(1), 10);
     assert_eq!(lab.status(id(2)).committed, lab.status(id(1)).last.index);

@@ -84,8 +84,7 @@ pub(crate) fn a_restarted_node_may_forward_again() {
     lab.restart(id(3));
     lab.run();
     lab.run_heartbeats(id(1), 1);
-    let tag = lab.propose(id(3), "after the restart");
-    lab.run();
+    let tag = lab.propose_and_run(id(3), "after the restart");
     assert!(is_done(&lab, tag));
     assert_eq!(lab.applied(id(1)), ["before the restart", "after the restart"]);
 }
@@ -216,8 +215,7 @@ pub(crate) fn a_late_response_lowers_nothing() {
     lab.hold_disk(id(1), true);
     let mut answers = Vec::new();
     for data in ["a", "b"] {
-        lab.propose(id(1), data);
-        lab.flush(id(1));
+        lab.propose_and_flush(id(1), data);
         for packet in lab.intercept(is_append) {
             lab.deliver(packet);
         }
@@ -236,11 +234,7 @@ pub(crate) fn a_late_response_lowers_nothing() {
 #[test]
 pub(crate) fn a_proposal_does_not_wait_for_a_heartbeat() {
     let mut lab = Lab::with_leader(3);
-    let tags = ["a", "b", "c"].map(|data| {
-        let tag = lab.propose(id(1), data);
-        lab.run();
-        tag
-    });
+    let tags = ["a", "b", "c"].map(|data| lab.propose_and_run(id(1), data));
     assert!(tags.iter().all(|tag| is_done(&lab, *tag)));
 }
 

@@ -175,8 +175,7 @@ fn a_leader_that_becomes_the_only_learner_steps_down() {
 pub(crate) fn leadership_moves_without_a_timeout() {
     let mut lab = changes::led(5, 5);
     lab.hand_over(id(1));
-    let write = lab.propose(id(1), "during");
-    lab.run();
+    let write = lab.propose_and_run(id(1), "during");
     let leaders: Vec<_> = lab.ids().into_iter().filter(|id| lab.role(*id) == Role::Leader).collect();
     assert!(matches!(leaders[..], [next] if next != id(1)));
     assert!(is_done(&lab, write));
@@ -216,8 +215,7 @@ pub(crate) fn transferring_leadership_twice_loses_no_proposal() {
     lab.lose(|packet| matches!(packet.message.body, Body::Appended { .. }));
     lab.propose_and_run(id(1), "before");
     lab.hand_over(id(1));
-    let during = lab.propose(id(2), "during");
-    lab.run();
+    let during = lab.propose_and_run(id(2), "during");
     lab.hand_over(id(1));
     lab.heal();
     lab.lose(|packet| packet.from == id(2) && matches!(packet.message.body, Body::Forward { .. }));
@@ -246,13 +244,8 @@ pub(crate) fn proposals_in_flight_survive_a_transfer() {
     let mut lab = changes::led(4, 3);
     lab.change(id(1), |members| members.add_learner(id(4), ""));
     lab.run_heartbeats(id(1), 4);
-    let earlier = lab.propose(id(2), "earlier");
-    lab.run();
-    let writes = [id(2), id(3), id(4)].map(|node| {
-        let write = lab.propose(node, "in flight");
-        lab.flush(node);
-        write
-    });
+    let earlier = lab.propose_and_run(id(2), "earlier");
+    let writes = [id(2), id(3), id(4)].map(|node| lab.propose_and_flush(node, "in flight"));
     lab.hand_over_to(id(1), id(2));
     lab.flush(id(1));
     lab.run();
@@ -320,8 +313,7 @@ fn a_single_member_goes_on_leading() {
     let mut lab = Lab::changing(1, 1);
     lab.elect(id(1));
     lab.hand_over(id(1));
-    let write = lab.propose(id(1), "on");
-    lab.run();
+    let write = lab.propose_and_run(id(1), "on");
     assert!(matches!(lab.outcome(write), Some(Event::Proposed { .. })));
 }
 

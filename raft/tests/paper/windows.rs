@@ -27,8 +27,7 @@ fn with_append_in_flight(bytes: usize) -> Lab {
 /// n2 has forwarded a small proposal, and the response has arrived behind an append of this size.
 fn with_response_behind(bytes: usize, latency: Duration) -> Lab {
     let mut lab = with_append_in_flight(bytes);
-    lab.propose(id(2), "x");
-    lab.flush(id(2));
+    lab.propose_and_flush(id(2), "x");
     lab.wait(id(2), latency);
     lab.run();
     lab
@@ -85,8 +84,7 @@ fn after_a_stall_a_proposal_waits_for_the_window_for_most_of_its_timeout() {
         lab.lose(is_forward);
         let tag = overload(&mut lab, 2);
         lab.run_heartbeats(id(1), heartbeats);
-        lab.propose(id(2), "later");
-        lab.flush(id(2));
+        lab.propose_and_flush(id(2), "later");
 
         let is_busy = matches!(lab.outcome(tag), Some(Event::Refused { refusal: Refusal::Busy, .. }));
         assert_eq!(is_busy, is_rejected, "after {heartbeats} heartbeats");

@@ -107,13 +107,11 @@ pub fn a_leader_resends_for_a_range_or_for_a_fetch_without_the_mark() {
     ] {
         let (mut lab, leader) = Lab::with_leader(3);
         while lab.status(leader).committed < after {
-            lab.propose(leader, "arrives");
-            lab.pass(ELECTION);
+            lab.propose_and_pass(leader, "arrives", ELECTION);
         }
 
         lab.net.lose(|_, _, _| true);
-        lab.propose(leader, "is lost");
-        lab.pass(ELECTION / 100);
+        lab.propose_and_pass(leader, "is lost", ELECTION / 100);
         lab.net.lost();
 
         let ballot = lab.status(leader).ballot;
