@@ -56,9 +56,11 @@ fn run_with_little_memory() {
         std::process::Command::new("sh").args(["-c", &script]).arg(program).status().expect("a shell");
     assert!(status.success(), "{status}");
 
-    // Only the larger ring is checked. The check must request at least the memory that the build then needs.
-    let build = 2 * bytes(|| ring(265_000, 1));
-    let check = bytes(|| ring(530_000, 1)).saturating_sub(build);
+    // A ring of this size is built without a check, and one of twice the size is not. Its check must request at least the
+    // memory that the build then needs.
+    let unchecked_tokens = 265_000;
+    let build = 2 * bytes(|| ring(unchecked_tokens, 1));
+    let check = bytes(|| ring(2 * unchecked_tokens, 1)).saturating_sub(build);
     assert!(check >= build, "{check} bytes are checked, and {build} are needed");
 }
 
@@ -81,11 +83,10 @@ fn tokens_beyond_the_memory_are_rejected() {
         assert!(errors.iter().all(|error| error.contains("not enough memory")), "{errors:?}");
         assert_eq!(ring, before);
     }
-    let error = ring(1, 0).add_node(Node::new("a").weighing(Weight::new(1 << 28).expect("not zero")));
-    assert!(
-        error.expect_err("too large").to_string().contains("not enough memory"),
-        "the limit itself is allowed"
-    );
+
+    let highest = Weight::new(u32::try_from(Ring::TOKENS_MAX).expect("32 bits")).expect("not zero");
+    let error = ring(1, 0).add_node(Node::new("a").weighing(highest)).expect_err("too large");
+    assert!(error.to_string().contains("not enough memory"), "the limit itself is allowed: {error}");
     assert_eq!(ring(300_000, 1).token_count(), 300_000, "a large ring that fits");
 
     println!("rings beyond the memory are rejected");
@@ -179,9 +180,9 @@ fn rings_are_as_large_as_they_say() {
     }
 
     // A cluster needs a larger index, and nothing else.
-    let [clustered, even] = [0, 57].map(|shift| {
+    let [clustered, even] = [1, u64::MAX / 128].map(|distance| {
         let mut ring = Ring::default();
-        ring.add_at(Node::new("a"), (0..100).map(|token| token << shift).collect()).expect("a new name");
+        ring.add_at(Node::new("a"), (0..100).map(|nth| nth * distance).collect()).expect("a new name");
         bytes(|| ring.clone()) - ring.table_bytes()
     });
     assert_eq!(clustered, even);
@@ -196,7 +197,9 @@ fn tables_report_their_documented_size() {
     assert_eq!(slots.with_nodes(all.clone()).table_bytes(), 50 * 3 * size_of::<NodeIx>());
 
     all.add(Node::new("heavy").weighing(Weight::new(2).expect("not zero"))).expect("new");
-    assert_eq!(Hrw::default().with_nodes(all).expect("few").table_bytes(), 12 * 11 + 8 * 2);
+    let distinct_weights = 2;
+    let documented = 12 * all.len() + 8 * distinct_weights;
+    assert_eq!(Hrw::default().with_nodes(all).expect("few").table_bytes(), documented);
 }
 
 /// With 52 nodes the ring has just over 2¹³ tokens, and with 51 just under. One node has the first token.
@@ -225,7 +228,8 @@ fn free_slots_are_at_most_half_of_the_tokens() {
         }
 
         let tokens = ring.token_count();
-        let max = 8 * (tokens + tokens / 2 + 40) + 2 * tokens.next_power_of_two();
+        let free_slots_max = tokens / 2 + 40;
+        let max = size_of::<u64>() * (tokens + free_slots_max) + 2 * tokens.next_power_of_two();
         assert!(ring.table_bytes() <= max, "{} bytes for {tokens} tokens", ring.table_bytes());
     }
 }

@@ -166,18 +166,7 @@ fn adding_undoes_the_last_removal() {
         let node = once.remove("7").unwrap();
         once.add(node).unwrap();
         assert_eq!(once, anchor, "the same indexes, and equal");
-
         assert!(anchor.steps(KeyHash::new(7)) > 0);
-
-        // One position gets a chain of 40 buckets. Its list counts, and is freed when they are back.
-        let chain = (0..1).chain((11..50).rev());
-        let removed: Vec<_> = chain.map(|number| once.remove(&number.to_string()).unwrap()).collect();
-        let list_bytes = once.table_bytes() - anchor.table_bytes();
-        assert!((4 * 40..=16 * 40).contains(&list_bytes), "{list_bytes}");
-        for node in removed.into_iter().rev() {
-            once.add(node).unwrap();
-        }
-        assert_eq!(once.table_bytes(), anchor.table_bytes());
 
         let mut rng = Rng::new(4);
         let mut undone = Vec::new();
@@ -232,4 +221,23 @@ fn anchor_rejects_invalid_nodes() {
     };
     assert_eq!(at_once(4), Err(AddReason::TooManyNodes { max: 3 }), "four at once");
     assert_eq!(at_once(3), Ok(before), "three at once");
+}
+
+/// Each removal moves the last bucket to the first position, which so gets a chain of all removed buckets.
+#[test]
+fn the_list_of_a_long_chain_is_counted_and_freed() {
+    for anchor in [Anchor::new(Hashing::default()), Anchor::reserving(Hashing::default(), 64)] {
+        let mut anchor = grown(anchor, 50);
+        let before = anchor.table_bytes();
+
+        let chain = [0].into_iter().chain((11..50).rev());
+        let removed: Vec<_> = chain.map(|number| anchor.remove(&number.to_string()).unwrap()).collect();
+        let list_bytes = anchor.table_bytes() - before;
+        assert!((4 * removed.len()..=16 * removed.len()).contains(&list_bytes), "{list_bytes} bytes");
+
+        for node in removed.into_iter().rev() {
+            anchor.add(node).unwrap();
+        }
+        assert_eq!(anchor.table_bytes(), before);
+    }
 }

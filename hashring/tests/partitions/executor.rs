@@ -17,7 +17,7 @@ use quorate_sim::depth;
 use serde::{Serialize, de::DeserializeOwned};
 
 use super::{
-    plans::{change_nodes, range_maps, range_plan, ring},
+    plans::{range_maps, range_plan, rings},
     tables::{nodes, table},
     waves::{limits, within},
 };
@@ -402,9 +402,7 @@ pub(crate) fn progress_survives_failures_and_restarts() {
                 Executor::new(range_plan(&old, &new).unwrap(), rng).run();
             }
             _ => {
-                let old = ring(&mut rng);
-                let mut new = old.clone();
-                change_nodes(&mut new, &mut rng);
+                let [old, new] = rings(&mut rng);
                 let copies = 1 + index(&mut rng, 3);
                 Executor::new(Plan::between(&old, &new, copies).unwrap(), rng).run();
             }

@@ -382,21 +382,20 @@ fn decision(requests: &[(Touched<'_, u64>, u64)]) -> Decision<u64> {
     decide(&mut LoadSplit::new(eager(), 0).unwrap(), Duration::ZERO, requests)
 }
 
-/// By default a key must have seen a load of 100, its sides differ by at most a quarter, and at most half of
-/// the load spans it.
+/// These are the default limits.
 #[test]
 fn a_split_key_is_accepted_up_to_each_limit() {
-    for (left, right, spanning, expected) in [
-        (30, 30, 40, Decision::Split(50)),
-        (30, 30, 39, Decision::Keep),
-        (500, 300, 0, Decision::Split(50)),
-        (501, 300, 0, Decision::Keep),
-        (100, 100, 200, Decision::Split(50)),
-        (100, 100, 201, Decision::Keep),
+    for (case, left, right, spanning, expected) in [
+        ("the key has seen a load of 100", 30, 30, 40, Decision::Split(50)),
+        ("it has seen less", 30, 30, 39, Decision::Keep),
+        ("the sides differ by a quarter of the load", 500, 300, 0, Decision::Split(50)),
+        ("they differ by more", 501, 300, 0, Decision::Keep),
+        ("half of the load spans the key", 100, 100, 200, Decision::Split(50)),
+        ("more spans it", 100, 100, 201, Decision::Keep),
     ] {
         let requests =
             [(Key(&50), 1), (Span(&10, &50), left), (Span(&50, &50), right), (Span(&40, &60), spanning)];
-        assert_eq!(decision(&requests), expected, "{requests:?}");
+        assert_eq!(decision(&requests), expected, "{case}");
     }
 }
 
@@ -404,19 +403,19 @@ fn a_split_key_is_accepted_up_to_each_limit() {
 fn the_split_key_is_the_most_even_one_that_has_load() {
     for (cost, at) in [(1, 60), (0, 50)] {
         let requests = [(Key(&50), 1), (Key(&60), cost), (Key(&10), 450), (Key(&55), 50), (Key(&70), 500)];
-        assert_eq!(decision(&requests), Decision::Split(at));
+        assert_eq!(decision(&requests), Decision::Split(at), "key 60 has a load of {cost}");
     }
 }
 
 #[test]
 fn a_range_is_split_only_if_no_key_can_have_more_than_half_of_the_load() {
-    assert_eq!(decision(&[(Key(&50), 1), (Key(&10), 100), (Key(&50), 99)]), Decision::Split(50));
-    assert_eq!(decision(&[(Key(&50), 1), (Key(&10), 101), (Key(&50), 99)]), Decision::HotKey(10));
+    assert_eq!(decision(&[(Key(&50), 1), (Key(&10), 100), (Key(&50), 99)]), Decision::Split(50), "half");
+    assert_eq!(decision(&[(Key(&50), 1), (Key(&10), 101), (Key(&50), 99)]), Decision::HotKey(10), "more");
 
-    // Key 10 has 105 of 202, but loses its counter to the other keys in between.
-    let others: Vec<u64> = (60..76).collect();
+    // Key 10 has 105 of 202, but loses its counter to the many other keys in between.
+    let others: Vec<u64> = (60..108).collect();
     let mut requests = vec![(Key(&50), 1), (Key(&10), 5)];
-    requests.extend(others.iter().map(|key| (Key(key), 6)));
+    requests.extend(others.iter().map(|key| (Key(key), 2)));
     requests.push((Key(&10), 100));
     assert_eq!(decision(&requests), Decision::Keep);
 }

@@ -21,6 +21,14 @@ pub(crate) fn ring(rng: &mut Rng) -> Ring {
     table
 }
 
+/// Such a ring, and the same one after more changes.
+pub(crate) fn rings(rng: &mut Rng) -> [Ring; 2] {
+    let old = ring(rng);
+    let mut new = old.clone();
+    change_nodes(&mut new, rng);
+    [old, new]
+}
+
 /// Adds and removes some nodes, or changes their weights. At least one node remains.
 pub(crate) fn change_nodes(table: &mut Ring, rng: &mut Rng) {
     for _ in 0..=rng.below(5) {
@@ -74,9 +82,7 @@ fn check_hash(plan: &Plan<HashSpan>, hash: KeyHash, before: &[String], after: &[
 pub(crate) fn plans_are_the_exact_difference() {
     let mut rng = Rng::new(4);
     for round in 0..depth::scaled(120) {
-        let old = ring(&mut rng);
-        let mut new = old.clone();
-        change_nodes(&mut new, &mut rng);
+        let [old, new] = rings(&mut rng);
         let copies = usize::try_from(rng.below(4)).unwrap_or(0);
         let plan = Plan::between(&old, &new, copies).unwrap();
         assert!(
@@ -150,9 +156,7 @@ fn the_arcs_of_a_plan_cover_exactly_the_changed_hashes() {
 
     let mut rng = Rng::new(5);
     for _ in 0..100 {
-        let old = ring(&mut rng);
-        let mut new = old.clone();
-        change_nodes(&mut new, &mut rng);
+        let [old, new] = rings(&mut rng);
         let plan = Plan::between(&old, &new, 1).unwrap();
         let extents: u128 = plan.changes().iter().map(|change| change.region().extent()).sum();
         assert!(extents <= 1 << 64, "{extents} hashes move");
@@ -195,9 +199,7 @@ pub(crate) fn ring_of(hashing: Hashing, nodes: impl IntoIterator<Item = Node>) -
 fn a_plan_moves_at_least_the_unavoidable_fraction() {
     let mut rng = Rng::new(6);
     for _ in 0..200 {
-        let old = ring(&mut rng);
-        let mut new = old.clone();
-        change_nodes(&mut new, &mut rng);
+        let [old, new] = rings(&mut rng);
         for copies in 1..4 {
             let plan = Plan::between(&old, &new, copies).unwrap();
             assert!(plan.moved() >= plan.unavoidable(), "{} of {}", plan.moved(), plan.unavoidable());
@@ -441,9 +443,7 @@ fn keys_are_counted_where_there_are_no_regions() {
     let hashes: Vec<_> = (0..4_000).map(KeyHash::mixed).collect();
     let mut rng = Rng::new(9);
     for _ in 0..40 {
-        let old = ring(&mut rng);
-        let mut new = old.clone();
-        change_nodes(&mut new, &mut rng);
+        let [old, new] = rings(&mut rng);
         let plan = Plan::between(&old, &new, 1).unwrap();
         let planned = |&&hash: &&KeyHash| plan.changes().iter().any(|change| change.region().contains(hash));
         let counted = moved_keys(&old, &new, hashes.iter().copied());

@@ -125,9 +125,12 @@ fn each_node_with_an_excess_starts_a_chain() {
 
 /// Whether a cycle of moves between the nodes would keep their loads and save a move (Floyd and Warshall).
 fn has_saving_cycle(before: &[Vec<u32>], after: &[Vec<u32>], zones: &[&str]) -> bool {
-    let mut costs = [[1_000_i64; 6]; 6];
+    const NO_MOVE: i64 = 1_000;
+
+    let nodes = zones.len();
+    let mut costs = vec![vec![NO_MOVE; nodes]; nodes];
     for (old, new) in before.iter().zip(after) {
-        for (&from, to) in new.iter().flat_map(|from| (0..6).map(move |to| (from, to))) {
+        for (&from, to) in new.iter().flat_map(|from| (0..).take(nodes).map(move |to| (from, to))) {
             if new.iter().all(|&other| other == from || zones[other as usize] != zones[to as usize]) {
                 let cost = &mut costs[from as usize][to as usize];
                 *cost = (*cost).min(i64::from(old.contains(&from)) - i64::from(old.contains(&to)));
@@ -135,12 +138,12 @@ fn has_saving_cycle(before: &[Vec<u32>], after: &[Vec<u32>], zones: &[&str]) -> 
         }
     }
 
-    for via in 0..6 {
-        for (from, to) in (0..6).flat_map(|from| (0..6).map(move |to| (from, to))) {
+    for via in 0..nodes {
+        for (from, to) in (0..nodes).flat_map(|from| (0..nodes).map(move |to| (from, to))) {
             costs[from][to] = costs[from][to].min(costs[from][via] + costs[via][to]);
         }
     }
-    (0..6).any(|node| costs[node][node] < 0)
+    (0..nodes).any(|node| costs[node][node] < 0)
 }
 
 /// Random tables with many replicas per node leave few direct moves, so they need several chains.

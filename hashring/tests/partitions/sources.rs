@@ -87,7 +87,7 @@ fn the_other_nodes_share_the_reads_of_a_dead_one() {
     assert_eq!(waves(&[]), 13);
     assert!(waves(&[DEAD]) <= 6, "{}", waves(&[DEAD]));
 
-    // Two nodes send two replicas each.
+    // Two nodes send two replicas each, and the last drops take a third wave.
     let plan = plan_of(&[["xab", "cab"], ["xab", "dab"], ["xab", "eab"], ["xab", "fab"]]);
     let schedule = Schedule::without_sources(&plan, MoveLimits::default(), |_| 1, &["x"]).unwrap();
     assert_eq!(schedule.waves().count(), 3);

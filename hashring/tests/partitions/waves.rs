@@ -13,7 +13,7 @@ use quorate_machine::Rng;
 use quorate_sim::{depth, harness::shuffle};
 
 use super::{
-    plans::{change_nodes, plan_of, range_maps, range_plan, ring, ring_of},
+    plans::{plan_of, range_maps, range_plan, ring_of, rings},
     tables::{nodes, table},
 };
 
@@ -121,9 +121,7 @@ fn check_waves<R: Region>(plan: &Plan<R>, rng: &mut Rng) {
 pub(crate) fn waves_keep_each_replica_until_it_is_replaced() {
     let mut rng = Rng::new(10);
     for _ in 0..depth::scaled(80) {
-        let old = ring(&mut rng);
-        let mut new = old.clone();
-        change_nodes(&mut new, &mut rng);
+        let [old, new] = rings(&mut rng);
         let copies = 1 + usize::try_from(rng.below(3)).unwrap_or(0);
         check_waves(&Plan::between(&old, &new, copies).unwrap(), &mut rng);
     }
@@ -203,29 +201,28 @@ fn steps_out_of_turn_change_nothing() {
 
 #[test]
 fn the_least_number_of_waves_is_that_of_the_busiest_node_or_region() {
-    for (changes, waves) in [
-        (&[][..], 0),
-        (&[["ab", "cd"]], 4),
-        (&[["a", "ab"], ["a", "ac"], ["a", "ad"]], 3),
-        // The last drop needs a wave of its own.
-        (&[["a", "b"], ["a", "c"], ["a", "d"]], 4),
+    for (case, changes, waves) in [
+        ("no change", &[][..], 0),
+        ("two copies and two drops in one region", &[["ab", "cd"]], 4),
+        ("three copies from one node", &[["a", "ab"], ["a", "ac"], ["a", "ad"]], 3),
+        ("three copies from one node, and then its last drop", &[["a", "b"], ["a", "c"], ["a", "d"]], 4),
     ] {
         let plan = plan_of(changes);
         let schedule = Schedule::new(&plan, MoveLimits::default(), |_| 1).unwrap();
-        assert_eq!(schedule.waves_min(), waves, "{changes:?}");
-        assert_eq!(Progress::new(&plan).is_empty(), waves == 0);
+        assert_eq!(schedule.waves_min(), waves, "{case}");
+        assert_eq!(Progress::new(&plan).is_empty(), waves == 0, "{case}");
     }
 }
 
 #[test]
 fn stored_progress_with_impossible_stages_is_rejected() {
-    for (change, stages, is_possible) in [
-        (["a", "b"], &["Added"][..], true),
-        (["a", "ab"], &["Added"], false),
-        (["a", "ab"], &["Dropping"], false),
-        (["ab", "a"], &["Adding"], false),
-        (["ab", "cd"], &["Done", "Adding"], true),
-        (["ab", "cd"], &["Added", "Adding"], false),
+    for (case, change, stages, is_possible) in [
+        ("a move waits for its drop", ["a", "b"], &["Added"][..], true),
+        ("a move without a drop waits for one", ["a", "ab"], &["Added"], false),
+        ("a move without a drop is dropping", ["a", "ab"], &["Dropping"], false),
+        ("a move without a copy is copying", ["ab", "a"], &["Adding"], false),
+        ("the second move of a region follows the first", ["ab", "cd"], &["Done", "Adding"], true),
+        ("two moves of a region overlap", ["ab", "cd"], &["Added", "Adding"], false),
     ] {
         let plan = plan_of(&[change]);
         let mut stored = serde_json::to_value(Progress::new(&plan)).unwrap();
@@ -233,6 +230,6 @@ fn stored_progress_with_impossible_stages_is_rejected() {
         let progress = serde_json::from_value(stored).unwrap();
 
         let schedule = Schedule::new(&plan, MoveLimits::default(), |_| 1).unwrap();
-        assert_eq!(schedule.ready(&progress).is_ok(), is_possible, "{change:?} at {stages:?}");
+        assert_eq!(schedule.ready(&progress).is_ok(), is_possible, "{case}");
     }
 }
