@@ -47,7 +47,11 @@ fn a_pair_allocates_nothing_per_step() {
             node.receive(now, peer, Second("stored"));
             issued.0 += 2;
             node.persisted(now, issued);
-            assert_eq!(std::iter::from_fn(|| node.poll(now)).count(), 8);
+            assert_eq!(
+                std::iter::from_fn(|| node.poll(now)).count(),
+                8,
+                "two effects for each command and message"
+            );
         }
         region.change().allocations + region.change().reallocations
     };

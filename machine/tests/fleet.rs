@@ -1,16 +1,13 @@
 //! A fleet acts like its members one by one.
 
-use std::{
-    collections::BTreeMap,
-    hash::{DefaultHasher, Hasher},
-};
+use std::{collections::BTreeMap, hash::Hasher};
 
 use quickcheck::{Arbitrary, Gen, QuickCheck};
 use quorate_machine::{
     Durable, Effect, Fleet, FleetError, FleetEvent, FleetImage, Input, InputOf, Keyed, Machine, NodeId,
     Outbox, OutboxOf, Stepper, Tag, Ticket, Time,
 };
-use quorate_sim::depth;
+use quorate_sim::{depth, harness};
 
 use crate::probe::Probe;
 
@@ -276,36 +273,21 @@ fn a_partial_message_reaches_the_members_that_have_a_deadline() {
     assert_eq!(node.machine().deadline(), Some(Time::from_nanos(110)));
 }
 
-#[test]
-fn the_digest_covers_the_keys_and_the_members() {
-    let digest = |key: u8, seen| {
-        let mut fleet = Fleet::new();
-        fleet.insert(key, Member { seen, ..Member::default() });
-        let mut hasher = DefaultHasher::new();
-        fleet.digest(&mut hasher);
-        hasher.finish()
-    };
-
-    assert_ne!(digest(1, 0), digest(2, 0));
-    assert_ne!(digest(1, 0), digest(1, 1));
-}
-
 /// The digest of a probe is its records, without their number.
 #[test]
-fn the_digest_tells_a_key_from_an_item_of_the_member_before_it() {
+fn the_digest_covers_the_keys_and_the_members_and_separates_them() {
     let digest = |members: &[(u64, &[u64])]| {
         let mut fleet = Fleet::new();
         for &(key, records) in members {
             fleet.insert(key, Probe { records: records.to_vec(), ..Probe::default() });
         }
-
-        let mut hasher = DefaultHasher::new();
-        fleet.digest(&mut hasher);
-        hasher.finish()
+        harness::digest(&fleet)
     };
 
-    assert_ne!(digest(&[(1, &[2])]), digest(&[(1, &[]), (2, &[])]));
-    assert_ne!(digest(&[(1, &[2]), (2, &[])]), digest(&[(1, &[]), (2, &[2])]));
+    assert_ne!(digest(&[(1, &[0])]), digest(&[(2, &[0])]), "another key");
+    assert_ne!(digest(&[(1, &[0])]), digest(&[(1, &[1])]), "another member");
+    assert_ne!(digest(&[(1, &[2])]), digest(&[(1, &[]), (2, &[])]), "a record that equals the next key");
+    assert_ne!(digest(&[(1, &[2]), (2, &[])]), digest(&[(1, &[]), (2, &[2])]), "the owner of a record");
 }
 
 #[test]

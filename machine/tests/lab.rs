@@ -102,12 +102,14 @@ fn a_paused_node_misses_its_deadline_and_partial_messages() {
     lab.pause(ANN);
     lab.send_partial(BOB, ANN);
     assert!(lab.is_paused(ANN));
-    assert_eq!((lab.next_event(SECOND), lab.lost()), (None, vec![]));
+    assert_eq!(lab.next_event(SECOND), None, "a paused node is not woken");
+    assert!(lab.lost().is_empty(), "a paused node does not respond");
 
     lab.resume(ANN);
     lab.send_partial(BOB, ANN);
     assert!(!lab.is_paused(ANN));
-    assert_eq!((lab.next_event(SECOND), lab.lost()), (Some((ANN, Input::Wake)), vec![(ANN, BOB, 0)]));
+    assert_eq!(lab.next_event(SECOND), Some((ANN, Input::Wake)));
+    assert_eq!(lab.lost(), [(ANN, BOB, 0)], "it responds only to the second partial message");
     assert_eq!(lab.next_event(Duration::MAX), None, "the disk hangs forever");
 }
 

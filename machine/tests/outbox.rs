@@ -113,10 +113,10 @@ fn an_embedded_machine_gets_tickets_of_the_outer_outbox() {
     assert!(tickets.windows(2).all(|pair| pair[0].0 < pair[1].0), "{tickets:?}");
     assert_eq!((tickets[0].0, tickets[3].0), (own, last));
 
-    let mut told = Vec::new();
+    let mut effects = Vec::new();
     let step = |inner: &mut OutboxOf<Keeper>| keeper.step(Time::ZERO, Input::Persisted(tickets[1].0), inner);
-    out.embed(&mut inner, step, |effect, _| told.push(effect));
-    assert_eq!(told, [Effect::Emit(7)], "the later record is not durable yet");
+    out.embed(&mut inner, step, |effect, _| effects.push(effect));
+    assert_eq!(effects, [Effect::Emit(7)], "the later record is not durable yet");
 }
 
 #[test]

@@ -129,14 +129,14 @@ fn the_timeout_stays_high_while_responses_are_nearly_as_slow() {
     for second in 1..10 {
         pacer.on_response(at(1_000 * second + 300), Some(Sent::at(at(1_000 * second))));
     }
-    assert_eq!(pacer.due_at(Sent::at(at(10_000)), TIMEOUT), at(10_800));
+    assert_eq!(pacer.due_at(Sent::at(at(10_000)), TIMEOUT), at(10_800), "twice the slowest response");
 }
 
 #[test]
 fn a_load_is_light_if_it_has_few_bytes_with_its_headers() {
-    assert!(pacer::is_light_load(10, 1_000));
-    assert!(!pacer::is_light_load(1, 1_000_000));
-    assert!(!pacer::is_light_load(100_000, 0));
+    assert!(pacer::is_light_load(10, 1_000), "a few small requests");
+    assert!(!pacer::is_light_load(1, 1_000_000), "one large request");
+    assert!(!pacer::is_light_load(100_000, 0), "many empty requests");
 }
 
 #[test]

@@ -1,15 +1,13 @@
 //! A pair passes each input to the halves that it concerns.
 
-use std::{
-    collections::BTreeSet,
-    hash::{DefaultHasher, Hasher},
-};
+use std::collections::BTreeSet;
 
 use quorate_machine::{
     Durable, Effect, EffectOf,
     Either::{First, Second},
     Input, Machine, NodeId, Pair, Stepper, Tag, Ticket, Time,
 };
+use quorate_sim::harness::digest;
 
 use crate::probe::Probe;
 
@@ -129,7 +127,7 @@ fn an_error_names_its_half() {
 
 /// The digest of a probe is its records, without their number.
 #[test]
-fn the_digest_tells_which_part_has_each_item() {
+fn the_digest_shows_which_part_has_each_item() {
     let lists: [&[u64]; 6] = [&[], &[0], &[8], &[0, 0], &[0, 8], &[8, 0]];
     let probe = |records: &[u64]| Probe { records: records.to_vec(), ..Probe::default() };
 
@@ -138,9 +136,7 @@ fn the_digest_tells_which_part_has_each_item() {
         for second in lists {
             for third in lists {
                 let three = Three::new(probe(first), Two::new(probe(second), probe(third)));
-                let mut hasher = DefaultHasher::new();
-                three.digest(&mut hasher);
-                assert!(digests.insert(hasher.finish()), "{first:?}, {second:?}, {third:?}");
+                assert!(digests.insert(digest(&three)), "{first:?}, {second:?}, {third:?}");
             }
         }
     }

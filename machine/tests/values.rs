@@ -136,11 +136,15 @@ fn a_rejection_has_the_source_of_its_reason() {
 }
 
 #[test]
-fn debug_output_is_short_and_shows_what_a_wrapper_holds() {
+fn debug_output_is_short() {
     let values = (NodeId(3), Time::from_nanos(1_500_000), Aside::new(7));
     assert_eq!(format!("{values:?}"), "(n3, 1.5ms, 7)");
     assert_eq!(format!("{:?}", Lab::<Probe>::new()), "Lab { now: 0ns, nodes: 0, .. }");
+}
 
+/// Each of three messages has two effects, and one effect is polled.
+#[test]
+fn debug_output_shows_what_a_wrapper_holds() {
     let probe = Probe::default();
     let mut fleet = Fleet::new();
     fleet.insert(1, probe.clone());
