@@ -56,8 +56,8 @@ fn run_with_little_memory() {
         std::process::Command::new("sh").args(["-c", &script]).arg(program).status().expect("a shell");
     assert!(status.success(), "{status}");
 
-    // A ring of this size is built without a check, and one of twice the size is not. Its check must request at least the
-    // memory that the build then needs.
+    // A ring of this size is built without a check, and one of twice the size is not. Its check must
+    // request at least the memory that the build then needs.
     let unchecked_tokens = 265_000;
     let build = 2 * bytes(|| ring(unchecked_tokens, 1));
     let check = bytes(|| ring(2 * unchecked_tokens, 1)).saturating_sub(build);
