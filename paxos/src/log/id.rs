@@ -95,3 +95,30 @@ impl fmt::Debug for LogId {
         write!(f, "{:?}{:?}", self.ballot, self.index)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use quorate_machine::{Durable, Machine, NodeId, Outbox, Time};
+    use quorate_quorum::Voters;
+
+    use super::*;
+    use crate::log::{Body, Config, Epoch, Image, Log, Message};
+
+    #[test]
+    fn a_received_snapshot_must_end_below_the_limit() {
+        let voters = Voters::majority([NodeId(1), NodeId(2)]).unwrap();
+        let ballot = Ballot { round: 1, node: NodeId(2) };
+
+        for (index, nonsense) in [(Index::SNAPSHOT_END.previous(), 0), (Index::SNAPSHOT_END, 1)] {
+            let config = Config::new(NodeId(1), voters.clone());
+            let mut log = Log::recover(config, Image::default(), 1, Time::ZERO).unwrap();
+            let epoch = Epoch { since: Index::ZERO, voters: voters.clone().into() };
+            let body =
+                Body::Part { last: LogId { ballot, index }, epoch, part: 0, parts: 2, bytes: "x".into() };
+            let message = Message { epoch: Index::ZERO, ballot, committed: index, body };
+
+            log.receive(Time::ZERO, NodeId(2), message, &mut Outbox::new());
+            assert_eq!(log.status().counters.nonsense, nonsense, "a snapshot up to {index}");
+        }
+    }
+}

@@ -97,3 +97,28 @@ impl Registers {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use quorate_machine::{Durable, Outbox};
+    use quorate_quorum::Voters;
+
+    use super::*;
+    use crate::{
+        registers::{Config, Image},
+        synod::Ballot,
+    };
+
+    #[test]
+    fn a_round_may_be_ahead_up_to_the_limit() {
+        for (round, leaps) in [(ROUNDS_AHEAD_MAX, 0), (ROUNDS_AHEAD_MAX + 1, 1)] {
+            let config = Config::new(NodeId(1), Voters::majority([NodeId(1), NodeId(2)]).unwrap());
+            let mut node = Registers::recover(config, Image::default(), 1, Time::ZERO).unwrap();
+            let body = Body::Request(Request::Prepare { ballot: Ballot { round, node: NodeId(2) } });
+            let message = Message { voters: node.voters, key: "key".into(), body };
+
+            node.receive(Time::ZERO, NodeId(2), message, &mut Outbox::new());
+            assert_eq!(node.counters.leaps, leaps, "round {round}");
+        }
+    }
+}

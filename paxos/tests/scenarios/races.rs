@@ -287,9 +287,6 @@ fn assert_only_counted(case: &str, from: u64, message: Message, counters: Counte
 
 #[test]
 pub fn an_invalid_message_changes_only_its_counter() {
-    // A received snapshot must end below this index, which is private.
-    const SNAPSHOT_END: u64 = 3 << 62;
-
     let too_large = Bytes::from(vec![0; 2 << 20]);
     let large = Entries::from(vec![Entry { ballot: LEADER, payload: Payload::Data(too_large.clone()) }]);
     let mut large_chunk = snapshot(5);
@@ -306,7 +303,6 @@ pub fn an_invalid_message_changes_only_its_counter() {
         ("an oversized fetched entry", 3, 1, Body::Fetched { prev, entries: large }),
         ("an oversized chunk", 3, 5, large_chunk),
         ("a chunk after the last one", 3, 5, chunk(5, 1, 1)),
-        ("a snapshot that leaves too few indices", 3, SNAPSHOT_END, snapshot(SNAPSHOT_END)),
     ] {
         assert_only_counted(case, from, message(LEADER, committed, body), nonsense);
     }
