@@ -31,13 +31,13 @@ impl Broadcast {
     /// Whether the store has capacity for a message of this node. Messages that wait for their causes do not
     /// count: if the causes were lost with a disk or a removed member, they wait forever.
     pub(super) fn has_capacity_to_send(&self, bytes: usize) -> bool {
-        let settled = self.store_bytes.saturating_sub(self.waiting_bytes);
+        let settled = self.store.bytes().saturating_sub(self.buffer.waiting_bytes());
         settled.saturating_add(bytes) <= self.config.store_bytes_max / 2
     }
 
     /// `None` if the store stays at most half full, so that the whole batch is accepted.
     pub(super) fn admission(&self, bytes: usize) -> Option<Admission> {
-        let is_half_full = self.store_bytes.saturating_add(bytes) > self.config.store_bytes_max / 2;
+        let is_half_full = self.store.bytes().saturating_add(bytes) > self.config.store_bytes_max / 2;
         if !is_half_full {
             return None;
         }
@@ -49,10 +49,10 @@ impl Admission {
     /// Whether to store this message. Dropping it is safe, because the node requests it again later.
     pub(super) fn admits(&mut self, entry: &Entry, bytes: usize, node: &Broadcast) -> bool {
         let max = node.config.store_bytes_max;
-        let fits = node.store_bytes.saturating_add(bytes) <= max;
+        let fits = node.store.bytes().saturating_add(bytes) <= max;
         if !self.is_next(entry) {
             // Some messages wait forever, so leave half of the store to others.
-            return fits && node.waiting_bytes.saturating_add(bytes) <= max / 2;
+            return fits && node.buffer.waiting_bytes().saturating_add(bytes) <= max / 2;
         }
 
         let is_within_quota = self.charge_quota(entry.dot, bytes, node);
@@ -79,7 +79,7 @@ impl Admission {
 
         let admitted = self.admitted.entry(dot.actor).or_insert_with(|| {
             let first = Dot { counter: NonZeroU64::MIN, ..dot };
-            let earlier = node.store.range(first..dot).chain(node.pending.range(first..dot));
+            let earlier = node.store.stored().range(first..dot).chain(node.store.pending().range(first..dot));
             earlier.map(|(_, entry)| entry_bytes(entry)).sum()
         });
         *admitted = admitted.saturating_add(bytes);

@@ -2,14 +2,14 @@
 
 use alloc::{sync::Arc, vec::Vec};
 
-use quorate_machine::{NodeId, OutboxOf, Time};
+use quorate_machine::{NodeId, OutboxOf};
 
 use super::{
-    entry::{Content, Entry, Origin, Snapshot, batches, entry_bytes},
+    entry::{Content, Entry, Origin, Snapshot, batches, bounds, entry_bytes},
     message::{Message, Want},
     state::Broadcast,
 };
-use crate::{Dot, DotRange, VClock};
+use crate::{DotRange, VClock};
 
 /// The maximum number of ranges in one request.
 pub(super) const RANGES_MAX: usize = 64;
@@ -22,16 +22,15 @@ impl Broadcast {
     /// 3. It sends a digest to each peer whose clock may differ. The requests travel in these digests.
     /// 4. It announces a recent start to the contacts, and drops the messages that it has kept for them.
     /// 5. It schedules the next tick, unless all members agree and there is nothing to announce.
-    pub(super) fn tick(&mut self, now: Time, out: &mut OutboxOf<Self>) {
+    pub(super) fn tick(&mut self, out: &mut OutboxOf<Self>) {
         self.forget_contacts();
         let delivered = self.buffer.delivered().clone();
         let known = self.sought();
         let mut all_agree = self.is_member() && delivered.descends(&known);
         let peers = self.peers();
-        self.windows.retain(|peer, _| peers.contains(peer));
-        self.unacknowledged_bytes = 0;
+        self.flow_control.on_tick(&peers);
 
-        self.advance_repairs();
+        self.repairs.advance(&delivered);
         self.detect_losses(known);
         let mut wants = self.probes();
         if let Some((peer, want)) = self.next_request() {
@@ -43,7 +42,7 @@ impl Broadcast {
             // A peer that has never sent a digest may be behind or ahead.
             let is_unknown = !self.births.contains_key(&peer);
             let is_behind = is_unknown || row.is_none_or(|row| !row.descends(&delivered));
-            let needs_answer = is_behind || self.requests.contains_key(&peer);
+            let needs_answer = is_behind || self.requests.is_open(peer);
             if needs_answer || self.digests_sent.get(&peer) != Some(&delivered) {
                 self.send_digest(peer, needs_answer, wants.remove(&peer), out);
             }
@@ -54,15 +53,16 @@ impl Broadcast {
 
         let is_announcing = self.announce_to_contacts(out);
         // Messages that were kept for the contacts may be dropped now.
-        if self.may_be_apart() || self.is_retaining {
+        if self.may_be_apart() || self.contacts.is_retaining() {
             self.prune(out);
         }
 
         let is_idle = all_agree && !is_announcing;
         if is_idle {
             self.repairs.clear(); // without ticks, they would not end
+        } else {
+            self.tick_later();
         }
-        self.tick_at = if is_idle { None } else { Some(now + self.config.digest_interval) };
     }
 
     pub(super) fn send_digest(
@@ -77,7 +77,7 @@ impl Broadcast {
         }
         let delivered = self.digest_for(to);
         self.digests_sent.insert(to, delivered.clone());
-        out.send(to, Message::Digest { birth: self.origin.birth, delivered, answer, want });
+        out.send(to, Message::Digest { birth: self.origin().birth, delivered, answer, want });
     }
 
     /// Handles a digest. Returns `false` if it is ignored: it is invalid, or from a previous incarnation.
@@ -98,11 +98,11 @@ impl Broadcast {
             return false;
         }
 
-        self.detect_impostor(delivered, out);
+        self.incarnation.detect_impostor(delivered, out);
         if birth != known {
             self.births.insert(from, birth);
             self.digests_sent.remove(&from);
-            self.requests.remove(&from);
+            self.requests.cancel(from);
         }
 
         let before = self.matrix.stable().clone();
@@ -127,8 +127,8 @@ impl Broadcast {
             return;
         }
 
-        let snapshot = self.snapshot.clone().filter(|snapshot| self.needs_snapshot(snapshot, ranges));
-        if let Some(snapshot) = &snapshot {
+        let snapshot = self.snapshots.current().filter(|snapshot| self.needs_snapshot(snapshot, ranges));
+        if let Some(snapshot) = snapshot {
             if let Some(entries) = self.attachments(snapshot, cut) {
                 out.send(from, Message::Snapshot { snapshot: snapshot.clone(), entries });
             }
@@ -141,8 +141,8 @@ impl Broadcast {
             if first > last {
                 continue;
             }
-            for (dot, entry) in self.store.range(first..=last) {
-                if snapshot.as_ref().is_some_and(|snapshot| snapshot.cut.contains(dot)) {
+            for (dot, entry) in self.store.stored().range(first..=last) {
+                if snapshot.is_some_and(|snapshot| snapshot.cut.contains(dot)) {
                     continue;
                 }
                 // Send at least one message, however small the limit is.
@@ -167,7 +167,7 @@ impl Broadcast {
         let mut budget = self.config.repair_bytes_max.min(self.config.store_bytes_max);
         let mut attached = Vec::new();
         let is_covered = |entry: &&Arc<Entry>| snapshot.cut.contains(&entry.dot);
-        let (covered, uncovered): (Vec<_>, Vec<_>) = self.store.values().partition(is_covered);
+        let (covered, uncovered): (Vec<_>, Vec<_>) = self.store.stored().values().partition(is_covered);
 
         for entry in uncovered.into_iter().filter(|entry| cut.contains(&entry.dot)) {
             budget = budget.checked_sub(entry_bytes(entry))?;
@@ -187,16 +187,14 @@ impl Broadcast {
             let upto = range.last.get().min(snapshot.cut.get(&range.actor));
             let Some(covered) = DotRange::new(range.actor, range.first.get(), upto) else { return false };
             let (first, last) = bounds(covered);
-            let kept = self.store.range(first..=last).count();
+            let kept = self.store.stored().range(first..=last).count();
             u64::try_from(kept).is_ok_and(|kept| kept < covered.len())
         })
     }
 
     /// Stores new messages. A message is delivered once it and all its causes are on disk.
     pub(super) fn on_data(&mut self, from: NodeId, entries: Vec<Arc<Entry>>, out: &mut OutboxOf<Self>) {
-        if let Some(request) = self.requests.get_mut(&from) {
-            request.on_data(&entries);
-        }
+        self.requests.on_data(from, &entries);
 
         let mut admission = self.admission(entries.iter().map(|entry| entry_bytes(entry)).sum());
         for entry in entries {
@@ -207,7 +205,7 @@ impl Broadcast {
             }
             if self.has_entry(&entry.dot) {
                 self.counters.repeated += 1;
-                self.caution.on_duplicate();
+                self.requests.on_duplicate();
                 self.note_duplicate(from, entry.dot);
                 continue;
             }
@@ -221,7 +219,7 @@ impl Broadcast {
                 continue;
             }
 
-            self.detect_impostor(&VClock::from_iter([entry.dot]), out);
+            self.incarnation.detect_impostor(&VClock::from_iter([entry.dot]), out);
             self.note_new_data(from, entry.dot);
             self.add_to_batch(entry, bytes);
         }
@@ -245,10 +243,4 @@ impl Broadcast {
             && entries.iter().all(|entry| self.is_valid(entry))
             && entries.iter().map(|entry| entry_bytes(entry)).sum::<usize>() <= self.config.store_bytes_max
     }
-}
-
-/// The first and the last dot of a range.
-pub(super) fn bounds(range: DotRange<Origin>) -> (Dot<Origin>, Dot<Origin>) {
-    let DotRange { actor, first, last } = range;
-    (Dot { actor, counter: first }, Dot { actor, counter: last })
 }

@@ -5,7 +5,7 @@ use bytes::Bytes;
 use quorate_machine::NodeId;
 
 use super::members::Members;
-use crate::{CausalMessage, Dot, VClock};
+use crate::{CausalMessage, Dot, DotRange, VClock};
 
 /// The sender of a message: a node and its incarnation. A node that has lost its disk starts a new
 /// incarnation.
@@ -88,6 +88,12 @@ pub(super) fn batches(
 /// The dot of the origin's latest event in the clock.
 pub(super) fn latest(clock: &VClock<Origin>, origin: Origin) -> Option<Dot<Origin>> {
     Dot::new(origin, clock.get(&origin))
+}
+
+/// The first and the last dot of a range.
+pub(super) fn bounds(range: DotRange<Origin>) -> (Dot<Origin>, Dot<Origin>) {
+    let DotRange { actor, first, last } = range;
+    (Dot { actor, counter: first }, Dot { actor, counter: last })
 }
 
 /// Lowers the origin's counter in the clock to at most `max`.

@@ -6,7 +6,12 @@
 //!
 //! On some transports, digests overtake messages. While that happens, the sender's digest proves nothing either.
 
-use core::num::NonZeroU64;
+use alloc::collections::BTreeMap;
+use core::{
+    fmt::DebugStruct,
+    hash::{Hash, Hasher},
+    num::NonZeroU64,
+};
 
 use quorate_machine::NodeId;
 
@@ -24,7 +29,7 @@ const LAG_TICKS_MAX: u32 = 20;
 
 /// A link on which new messages have arrived recently.
 #[derive(Clone, Debug, Default, Hash)]
-pub(super) struct ActiveLink {
+struct ActiveLink {
     /// The ticks since the last new message.
     idle_ticks: u32,
     /// The counter of the peer's latest message that any member was known to have, `lag_ticks` ago.
@@ -37,20 +42,19 @@ pub(super) struct ActiveLink {
     is_overtaken: bool,
 }
 
-impl Broadcast {
-    pub(super) fn note_new_data(&mut self, from: NodeId, dot: Dot<Origin>) {
-        if self.is_requested(&dot) {
-            self.repairs.entry(dot.actor).or_default();
-            return;
-        }
+/// Decides at each tick which missing messages count as lost.
+#[derive(Clone, Default)]
+pub(super) struct LossDetector {
+    /// The messages that any member was known to have at the last tick.
+    announced: VClock<Origin>,
+    overdue: VClock<Origin>,
+    active_links: BTreeMap<NodeId, ActiveLink>,
+}
 
-        if dot.actor.node == from {
-            self.repairs.remove(&dot.actor);
-        }
-
-        let link = self.active_links.entry(from).or_default();
-        link.idle_ticks = 0;
-        link.is_overtaken = dot.actor.node == from && dot.counter.get() <= link.sent;
+impl LossDetector {
+    /// The messages that count as lost if they have not arrived.
+    pub(super) fn overdue(&self) -> &VClock<Origin> {
+        &self.overdue
     }
 
     /// Notes that a peer's link is active, and that digests overtake its messages.
@@ -58,6 +62,37 @@ impl Broadcast {
         let link = self.active_links.entry(peer).or_default();
         link.idle_ticks = 0;
         link.is_overtaken = true;
+    }
+
+    pub(super) fn digest_links(&self, mut hasher: &mut dyn Hasher) {
+        self.active_links.hash(&mut hasher);
+    }
+
+    pub(super) fn digest_clocks(&self, mut hasher: &mut dyn Hasher) {
+        (&self.announced, &self.overdue).hash(&mut hasher);
+    }
+
+    pub(super) fn debug_fields(&self, fields: &mut DebugStruct<'_, '_>) {
+        fields.field("announced", &self.announced);
+        fields.field("overdue", &self.overdue);
+        fields.field("active_links", &self.active_links);
+    }
+}
+
+impl Broadcast {
+    pub(super) fn note_new_data(&mut self, from: NodeId, dot: Dot<Origin>) {
+        if self.requests.is_requested(&dot) {
+            self.repairs.start(dot.actor);
+            return;
+        }
+
+        if dot.actor.node == from {
+            self.repairs.end(dot.actor);
+        }
+
+        let link = self.losses.active_links.entry(from).or_default();
+        link.idle_ticks = 0;
+        link.is_overtaken = dot.actor.node == from && dot.counter.get() <= link.sent;
     }
 
     /// The last message of an origin that may count as lost while its link is active.
@@ -74,17 +109,18 @@ impl Broadcast {
         // This digest may be the first to overtake messages, so only a few beyond the received ones count.
         let first = Dot { actor: origin, counter: NonZeroU64::MIN };
         let last = Dot { actor: origin, counter: NonZeroU64::MAX };
-        let stored = self.store.range(first..=last).next_back().map_or(0, |(dot, _)| dot.counter.get());
+        let latest = self.store.stored().range(first..=last).next_back();
+        let stored = latest.map_or(0, |(dot, _)| dot.counter.get());
         let received = stored.max(self.buffer.delivered().get(&origin));
         link.sent.min(received.saturating_add(RANGE_MIN))
     }
 
     /// Updates `overdue` at a tick. A message gets at least one interval, since a digest may overtake it.
     pub(super) fn detect_losses(&mut self, known: VClock<Origin>) {
-        self.overdue.clone_from(&self.announced);
-        self.overdue.meet(&known);
+        self.losses.overdue.clone_from(&self.losses.announced);
+        self.losses.overdue.meet(&known);
 
-        for (peer, mut link) in core::mem::take(&mut self.active_links) {
+        for (peer, mut link) in core::mem::take(&mut self.losses.active_links) {
             link.idle_ticks += 1;
             if link.idle_ticks > IDLE_TICKS_MAX {
                 continue;
@@ -100,11 +136,11 @@ impl Broadcast {
             if link.lag_ticks < LAG_TICKS_MAX {
                 link.lag_ticks += 1;
                 let last = self.last_overdue(origin, &link);
-                limit(&mut self.overdue, origin, last);
+                limit(&mut self.losses.overdue, origin, last);
             }
-            self.active_links.insert(peer, link);
+            self.losses.active_links.insert(peer, link);
         }
 
-        self.announced = known;
+        self.losses.announced = known;
     }
 }

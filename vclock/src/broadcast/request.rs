@@ -8,12 +8,16 @@
 //! duplicates make the node more careful.
 
 use alloc::{collections::BTreeMap, sync::Arc, vec::Vec};
+use core::{
+    fmt::DebugStruct,
+    hash::{Hash, Hasher},
+};
 
 use quorate_machine::{Aside, NodeId, OutboxOf};
 
 use super::{
-    anti_entropy::{RANGES_MAX, bounds},
-    entry::{Entry, Origin, entry_bytes},
+    anti_entropy::RANGES_MAX,
+    entry::{Entry, Origin, bounds, entry_bytes},
     loss::IDLE_TICKS_MAX,
     message::Want,
     state::Broadcast,
@@ -39,26 +43,15 @@ const CAREFUL_TICKS_MAX: u32 = 20;
 
 /// How much this node dares to request, given the outcome of its recent requests.
 #[derive(Clone, Debug, Hash)]
-pub(super) struct Caution {
+struct Caution {
     /// The maximum number of messages that are requested of each gap.
     range_max: u64,
     careful_ticks: u32,
 }
 
-impl Caution {
-    pub(super) const fn new() -> Self {
-        Self { range_max: RANGE_MIN, careful_ticks: 0 }
-    }
-
-    pub(super) fn on_duplicate(&mut self) {
-        self.range_max = RANGE_MIN;
-        self.careful_ticks = CAREFUL_TICKS_MAX.min(self.careful_ticks + CAREFUL_TICKS);
-    }
-}
-
 /// A request whose response is not complete.
 #[derive(Clone, Debug, Default, Hash)]
-pub(super) struct Request {
+struct Request {
     ranges: Vec<DotRange<Origin>>,
     /// Whether a part of the response has arrived.
     has_response: bool,
@@ -76,26 +69,86 @@ impl Request {
         self.ranges.iter().any(|range| range.contains(dot))
     }
 
-    pub(super) fn on_data(&mut self, entries: &[Arc<Entry>]) {
-        let Some(first) = entries.first() else { return };
-        if self.has(&first.dot) {
-            self.on_response();
+    const fn on_response(&mut self) {
+        self.has_response = true;
+        self.idle_ticks = 0;
+    }
+}
+
+/// The open requests, and what decides the next one.
+#[derive(Clone)]
+pub(super) struct Requests {
+    open: BTreeMap<NodeId, Request>,
+    /// The number of requests so far; it selects the next peer to ask.
+    turn: usize,
+    caution: Caution,
+}
+
+impl Requests {
+    pub(super) fn new() -> Self {
+        Self { open: BTreeMap::new(), turn: 0, caution: Caution { range_max: RANGE_MIN, careful_ticks: 0 } }
+    }
+
+    /// Whether this node waits for a response of the peer.
+    pub(super) fn is_open(&self, peer: NodeId) -> bool {
+        self.open.contains_key(&peer)
+    }
+
+    /// Whether a peer has left a request unanswered for so long that the others are asked.
+    pub(super) fn is_stalled(&self) -> bool {
+        self.open.values().any(|request| request.idle_ticks >= IDLE_TICKS_MAX)
+    }
+
+    pub(super) fn is_requested(&self, dot: &Dot<Origin>) -> bool {
+        self.open.values().any(|request| request.has(dot))
+    }
+
+    /// Forgets the request to a peer that has started a new incarnation.
+    pub(super) fn cancel(&mut self, peer: NodeId) {
+        self.open.remove(&peer);
+    }
+
+    /// Counts the messages as a part of the peer's response if the first was requested.
+    pub(super) fn on_data(&mut self, from: NodeId, entries: &[Arc<Entry>]) {
+        let Some(request) = self.open.get_mut(&from) else { return };
+        if entries.first().is_some_and(|first| request.has(&first.dot)) {
+            request.on_response();
         }
     }
 
-    pub(super) const fn on_response(&mut self) {
-        self.has_response = true;
-        self.idle_ticks = 0;
+    pub(super) fn on_snapshot(&mut self, from: NodeId) {
+        if let Some(request) = self.open.get_mut(&from) {
+            request.on_response();
+        }
+    }
+
+    pub(super) fn on_duplicate(&mut self) {
+        self.caution.range_max = RANGE_MIN;
+        self.caution.careful_ticks = CAREFUL_TICKS_MAX.min(self.caution.careful_ticks + CAREFUL_TICKS);
+    }
+
+    pub(super) fn digest_open(&self, mut hasher: &mut dyn Hasher) {
+        self.open.hash(&mut hasher);
+    }
+
+    pub(super) fn digest_next(&self, mut hasher: &mut dyn Hasher) {
+        (self.turn, &self.caution).hash(&mut hasher);
+    }
+
+    pub(super) fn debug_fields(&self, fields: &mut DebugStruct<'_, '_>) {
+        fields.field("requests", &self.open);
+        fields.field("turn", &self.turn);
+        fields.field("caution", &self.caution);
     }
 }
 
 impl Broadcast {
     /// Advances the open requests by a tick, and returns the probes that are due.
     pub(super) fn probes(&mut self) -> BTreeMap<NodeId, Want> {
-        self.caution.careful_ticks = self.caution.careful_ticks.saturating_sub(1);
+        self.requests.caution.careful_ticks = self.requests.caution.careful_ticks.saturating_sub(1);
 
         let mut probes = BTreeMap::new();
-        for (peer, mut request) in core::mem::take(&mut self.requests) {
+        for (peer, mut request) in core::mem::take(&mut self.requests.open) {
             let missing = self.still_missing(&request);
             if missing.is_empty() || !self.is_peer(peer) || request.unanswered_ticks >= ABANDON_TICKS {
                 self.end_request(&request);
@@ -106,7 +159,7 @@ impl Broadcast {
             if let Some(probe) = self.probe(&mut request, missing) {
                 probes.insert(peer, probe);
             }
-            self.requests.insert(peer, request);
+            self.requests.open.insert(peer, request);
         }
         probes
     }
@@ -120,7 +173,7 @@ impl Broadcast {
         // A node that has nothing of an origin may be new, and then each response is a snapshot.
         let may_need_snapshot = ranges.iter().any(|range| self.buffer.delivered().get(&range.actor) == 0);
         let is_recent = !request.has_response && request.idle_ticks <= EAGER_TICKS;
-        let is_eager = is_recent && self.caution.careful_ticks == 0 && !may_need_snapshot;
+        let is_eager = is_recent && self.requests.caution.careful_ticks == 0 && !may_need_snapshot;
         if !is_eager {
             if !has_digest || !PROBE_TICKS.contains(&request.unanswered_ticks) {
                 return None;
@@ -131,18 +184,18 @@ impl Broadcast {
         for range in &mut ranges {
             range.last = range.first;
         }
-        Some(Want { ranges, cut: self.cut() })
+        Some(Want { ranges, cut: self.snapshots.cut() })
     }
 
     /// Handles a digest of a peer. If it ends a response, requests what is still missing.
     pub(super) fn continue_repair(&mut self, from: NodeId, out: &mut OutboxOf<Self>) {
-        let Some(request) = self.requests.get_mut(&from) else { return };
+        let Some(request) = self.requests.open.get_mut(&from) else { return };
         if !request.has_response {
             *request.has_digest = true;
             return;
         }
         let first = request.ranges.first().map(|range| bounds(*range).0);
-        if let Some(request) = self.requests.remove(&from) {
+        if let Some(request) = self.requests.open.remove(&from) {
             self.end_request(&request);
         }
 
@@ -157,18 +210,18 @@ impl Broadcast {
 
     /// Opens a request for the overdue messages, unless a response is still expected. The peers take turns.
     pub(super) fn next_request(&mut self) -> Option<(NodeId, Want)> {
-        if self.requests.values().any(|request| request.idle_ticks < IDLE_TICKS_MAX) {
+        if self.requests.open.values().any(|request| request.idle_ticks < IDLE_TICKS_MAX) {
             return None;
         }
         let Some((lacking, turn)) = self.missing_ranges() else {
-            self.caution.range_max = RANGE_MIN;
+            self.requests.caution.range_max = RANGE_MIN;
             return None;
         };
         let sought = *lacking.first()?;
-        self.turn = self.turn.wrapping_add(1);
+        self.requests.turn = self.requests.turn.wrapping_add(1);
 
         let mut candidates = self.peers();
-        candidates.retain(|peer| !self.requests.contains_key(peer));
+        candidates.retain(|peer| !self.requests.is_open(*peer));
         candidates.retain(|peer| self.delivered_by(*peer, sought.actor) >= sought.first.get());
         // A contact may have been removed, and its snapshot may include messages that the members ignore.
         if candidates.iter().any(|peer| self.members.contains(*peer)) {
@@ -177,22 +230,13 @@ impl Broadcast {
         let peer = *candidates.get(turn.checked_rem(candidates.len())?)?;
 
         let available = |range: DotRange<Origin>| {
-            let dared = range.first.get().saturating_add(self.caution.range_max - 1);
+            let dared = range.first.get().saturating_add(self.requests.caution.range_max - 1);
             let last = range.last.get().min(self.delivered_by(peer, range.actor)).min(dared);
             DotRange::new(range.actor, range.first.get(), last)
         };
         let ranges: Vec<_> = lacking.into_iter().filter_map(available).collect();
-        self.requests.insert(peer, Request { ranges: ranges.clone(), ..Request::default() });
-        Some((peer, Want { ranges, cut: self.cut() }))
-    }
-
-    /// Whether a peer has left a request unanswered for so long that the others are asked.
-    pub(super) fn is_repair_stalled(&self) -> bool {
-        self.requests.values().any(|request| request.idle_ticks >= IDLE_TICKS_MAX)
-    }
-
-    pub(super) fn is_requested(&self, dot: &Dot<Origin>) -> bool {
-        self.requests.values().any(|request| request.has(dot))
+        self.requests.open.insert(peer, Request { ranges: ranges.clone(), ..Request::default() });
+        Some((peer, Want { ranges, cut: self.snapshots.cut() }))
     }
 
     /// Sets the size of the next request from how much of this one has arrived.
@@ -201,14 +245,14 @@ impl Broadcast {
         let missing = self.still_missing(request).into_iter().filter(|range| range.actor == longest.actor);
         let missing = missing.map(|range| range.len()).fold(0, u64::saturating_add);
         if missing > 0 {
-            self.caution.range_max = longest.len().saturating_sub(missing).max(RANGE_MIN);
+            self.requests.caution.range_max = longest.len().saturating_sub(missing).max(RANGE_MIN);
             return;
         }
 
         let (first, _) = bounds(*longest);
-        let example = self.store.get(&first).or_else(|| self.pending.get(&first));
+        let example = self.store.get(&first);
         let by_size = example.map_or(0, |entry| RANGE_BYTES / entry_bytes(entry));
-        self.caution.range_max = longest.len().saturating_mul(RANGE_GROWTH).max(by_size as u64);
+        self.requests.caution.range_max = longest.len().saturating_mul(RANGE_GROWTH).max(by_size as u64);
     }
 
     /// The requested messages that have not arrived, from any peer.
@@ -222,7 +266,8 @@ impl Broadcast {
     /// because a response has a maximum size, and because some of them may be lost on all nodes.
     fn missing_ranges(&self) -> Option<(Vec<DotRange<Origin>>, usize)> {
         let delivered = self.buffer.delivered();
-        let lacking = self.overdue.diff(delivered).flat_map(|range| self.not_received(range.cloned()));
+        let lacking =
+            self.losses.overdue().diff(delivered).flat_map(|range| self.not_received(range.cloned()));
         let (mut next, mut later): (Vec<_>, Vec<_>) =
             lacking.partition(|range| range.first.get() - 1 == delivered.get(&range.actor));
         if next.is_empty() {
@@ -230,41 +275,20 @@ impl Broadcast {
         }
 
         let count = next.len();
-        next.rotate_left(self.turn.checked_rem(count)?);
+        next.rotate_left(self.requests.turn.checked_rem(count)?);
         next.append(&mut later);
         next.truncate(RANGES_MAX);
-        Some((next, self.turn / count))
+        Some((next, self.requests.turn / count))
     }
 
     /// The parts of the range that are not delivered, on disk or being written, by themselves or in a snapshot.
     fn not_received(&self, range: DotRange<Origin>) -> Vec<DotRange<Origin>> {
         let mut covered = self.buffer.delivered().get(&range.actor);
-        if let Some(snapshot) = &self.snapshot_issued {
+        if let Some(snapshot) = self.snapshots.issued() {
             covered = covered.max(snapshot.cut.get(&range.actor));
         }
         let first = range.first.get().max(covered.saturating_add(1));
         let Some(range) = DotRange::new(range.actor, first, range.last.get()) else { return Vec::new() };
-
-        let not_stored = self.not_stored(range).into_iter();
-        not_stored.flat_map(|range| gaps(range, &self.pending)).collect()
+        self.store.not_held(range)
     }
-
-    /// The parts of the range that are not in the store.
-    pub(super) fn not_stored(&self, range: DotRange<Origin>) -> Vec<DotRange<Origin>> {
-        gaps(range, &self.store)
-    }
-}
-
-/// The parts of the range that are not in `held`.
-fn gaps(range: DotRange<Origin>, held: &BTreeMap<Dot<Origin>, Arc<Entry>>) -> Vec<DotRange<Origin>> {
-    let (first, last) = bounds(range);
-    let mut gaps = Vec::new();
-    let mut from = Some(range.first.get());
-    for (dot, _) in held.range(first..=last) {
-        let before = from.and_then(|from| DotRange::new(range.actor, from, dot.counter.get() - 1));
-        gaps.extend(before);
-        from = dot.counter.get().checked_add(1);
-    }
-    gaps.extend(from.and_then(|from| DotRange::new(range.actor, from, range.last.get())));
-    gaps
 }

@@ -73,7 +73,7 @@ impl Broadcast {
 
     /// The number of messages that wait for their causes.
     pub fn waiting(&self) -> usize {
-        self.buffer.len()
+        self.buffer.causal().len()
     }
 
     /// Counters of ignored messages and of requests.
@@ -84,14 +84,14 @@ impl Broadcast {
     /// Returns a summary of this node's state.
     pub fn status(&self) -> Status {
         Status {
-            origin: self.origin,
+            origin: self.origin(),
             members: self.members.iter().collect(),
             delivered: self.buffer.delivered().clone(),
             stable: self.matrix.stable().clone(),
-            base: self.base.clone(),
-            waiting: self.buffer.len(),
-            store_entries: self.store.len(),
-            store_bytes: self.store_bytes,
+            base: self.snapshots.base().clone(),
+            waiting: self.buffer.causal().len(),
+            store_entries: self.store.stored().len(),
+            store_bytes: self.store.bytes(),
             counters: *self.counters,
         }
     }

@@ -27,32 +27,25 @@ impl Machine for Broadcast {
     }
 
     fn deadline(&self) -> Option<Time> {
-        match (self.flush_at, self.tick_at) {
-            (Some(flush), Some(tick)) => Some(flush.min(tick)),
-            (flush, tick) => flush.or(tick),
-        }
+        self.timers.deadline()
     }
 
     fn digest(&self, mut hasher: &mut dyn Hasher) {
-        (self.started, self.origin, self.is_origin_recorded, self.has_impostor, self.used).hash(&mut hasher);
-        (&self.members, &self.snapshot, &self.compacted, &self.snapshot_issued, &self.base).hash(&mut hasher);
+        (self.started, &self.incarnation, &self.members, &self.snapshots).hash(&mut hasher);
 
-        for dot in self.store.keys().chain(self.pending.keys()) {
-            dot.hash(&mut hasher);
-        }
-        (&self.batched, self.store_bytes, self.waiting_bytes).hash(&mut hasher);
-        for dot in self.tags.keys() {
-            dot.hash(&mut hasher);
-        }
-        for (_, write) in &self.unsynced {
-            write.hash(&mut hasher);
-        }
+        self.store.digest(hasher);
+        self.buffer.waiting_bytes().hash(&mut hasher);
+        self.writes.digest(hasher);
 
-        (&self.buffer, &self.matrix, &self.births, &self.digests_sent).hash(&mut hasher);
-        (&self.contact_clocks, self.announce_ticks, self.is_retaining, &self.repairs).hash(&mut hasher);
-        (&self.windows, self.unacknowledged_bytes, &self.active_links, &self.requests).hash(&mut hasher);
-        (&self.announced, &self.overdue, self.turn, &self.caution, &self.replay).hash(&mut hasher);
-        (self.flush_at.is_some(), self.tick_at.is_some()).hash(&mut hasher);
+        (self.buffer.causal(), &self.matrix, &self.births, &self.digests_sent).hash(&mut hasher);
+        (&self.contacts, &self.repairs, &self.flow_control).hash(&mut hasher);
+        self.losses.digest_links(hasher);
+        self.requests.digest_open(hasher);
+        self.losses.digest_clocks(hasher);
+        self.requests.digest_next(hasher);
+
+        self.replay.hash(&mut hasher);
+        self.timers.digest(hasher);
     }
 }
 
@@ -90,9 +83,7 @@ impl Broadcast {
                 }
             }
             Message::Snapshot { snapshot, entries } => {
-                if let Some(request) = self.requests.get_mut(&from) {
-                    request.on_response();
-                }
+                self.requests.on_snapshot(from);
                 self.on_snapshot(snapshot, entries, out);
             }
         }
@@ -106,11 +97,11 @@ impl Broadcast {
         if !self.started {
             self.start(out);
         }
-        if self.flush_at.is_some_and(|at| at <= now) {
+        if self.timers.take_due_flush(now) {
             self.flush(out);
         }
-        if self.tick_at.is_some_and(|at| at <= now) {
-            self.tick(now, out);
+        if self.timers.take_due_tick(now) {
+            self.tick(out);
         }
     }
 }

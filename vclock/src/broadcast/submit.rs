@@ -3,7 +3,7 @@
 use alloc::sync::Arc;
 
 use bytes::Bytes;
-use quorate_machine::{Aside, NodeId, OutboxOf, Tag};
+use quorate_machine::{NodeId, OutboxOf, Tag};
 
 use super::{
     entry::{Content, Entry, Origin, entry_bytes},
@@ -27,9 +27,7 @@ impl Broadcast {
         };
 
         match sent {
-            Ok(dot) => {
-                self.tags.insert(dot, Aside::new(tag));
-            }
+            Ok(dot) => self.writes.add_command(dot, tag),
             Err(refusal) => out.emit(Event::Refused { tag, command, refusal }),
         }
     }
@@ -57,15 +55,14 @@ impl Broadcast {
         self.may_send(is_exempt)?;
 
         let after = self.buffer.delivered().clone();
-        let dot = self.used.checked_add(1).and_then(|counter| Dot::new(self.origin, counter));
-        let dot = dot.ok_or(Refusal::Overflow)?;
+        let dot = self.incarnation.next_dot().ok_or(Refusal::Overflow)?;
         let entry = Entry { dot, after, payload: content };
         let bytes = entry_bytes(&entry);
         if !is_exempt && !self.has_capacity_to_send(bytes) {
             return Err(Refusal::Full);
         }
 
-        self.used = dot.counter.get();
+        self.incarnation.use_dot(dot);
         self.add_to_batch(Arc::new(entry), bytes);
         Ok(dot)
     }
@@ -90,7 +87,7 @@ impl Broadcast {
     /// admission of a node allows one extra message. All three are stable once nodes 2 and 3 have them.
     fn is_first_removal(&self, content: &Content) -> bool {
         let Content::Remove(node) = content else { return false };
-        let mut own_pending = self.pending.values().filter(|entry| entry.dot.actor == self.origin);
+        let mut own_pending = self.store.pending().values().filter(|entry| entry.dot.actor == self.origin());
         let is_pending = own_pending.any(|entry| entry.payload == *content);
         self.members.contains(*node) && !is_pending
     }
@@ -99,18 +96,20 @@ impl Broadcast {
     fn may_send(&self, is_exempt: bool) -> Result<(), Refusal> {
         let window = self.config.window_max;
         let origins = self.config.origins_max;
-        if self.has_impostor {
+        if self.incarnation.has_impostor() {
             return Err(Refusal::Impostor);
         }
         if !self.is_member() {
             return Err(Refusal::NotMember);
         }
 
-        let settled = self.matrix.stable().get(&self.origin).max(self.base.get(&self.origin));
-        if !is_exempt && self.used.saturating_sub(settled) >= window {
+        let origin = self.origin();
+        let used = self.incarnation.used();
+        let settled = self.matrix.stable().get(&origin).max(self.snapshots.base().get(&origin));
+        if !is_exempt && used.saturating_sub(settled) >= window {
             return Err(Refusal::Window { max: window });
         }
-        if self.used == 0 && self.buffer.delivered().len() >= origins {
+        if used == 0 && self.buffer.delivered().len() >= origins {
             return Err(Refusal::TooManyOrigins { max: origins });
         }
         Ok(())
