@@ -23,12 +23,19 @@ impl<A: Serialize> Serialize for VClock<A> {
 impl<'de, A: Ord + Deserialize<'de>> Deserialize<'de> for VClock<A> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         if !deserializer.is_human_readable() {
-            return by_actor(deserializer, "a counter that is not zero", |_| true).map(Self::from_sorted);
+            let entries: Vec<(A, NonZeroU64)> =
+                by_actor(deserializer, "a counter that is not zero", any_counter)?;
+            return Ok(Self::from_sorted(entries));
         }
 
-        let entries: Vec<(A, u64)> = by_actor(deserializer, "counters", |_| true)?;
+        let entries: Vec<(A, u64)> = by_actor(deserializer, "counters", any_counter)?;
         let nonzero =
             entries.into_iter().filter_map(|(actor, counter)| Some((actor, NonZeroU64::new(counter)?)));
         Ok(Self::from_sorted(nonzero.collect()))
     }
+}
+
+/// Accepts every counter, because its type has already rejected the invalid ones.
+const fn any_counter<T>(_: &T) -> bool {
+    true
 }
