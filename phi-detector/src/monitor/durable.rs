@@ -6,7 +6,7 @@ use thiserror::Error;
 use super::{
     config::{Config, ConfigError},
     record::{Image, Record, RecordError},
-    state::{GenerationState, Monitor},
+    state::{GenerationState, Monitor, Storage},
 };
 use crate::Model;
 
@@ -36,7 +36,8 @@ impl<M: Model> Durable for Monitor<M> {
 
     fn recover(config: Config<M>, image: Image, _seed: u64, now: Time) -> Result<Self, RecoverError> {
         let generation = image.generation.checked_add(1).ok_or(RecoverError::NoMoreLives)?;
-        Ok(Self::create(config, generation, image.generation, true, now)?)
+        let storage = Storage::Disk { recorded: image.generation };
+        Ok(Self::create(config, generation, storage, now)?)
     }
 
     fn checkpoint(&self, record: &mut dyn FnMut(Record)) {
@@ -50,8 +51,8 @@ impl<M: Model> Monitor<M> {
     /// Persists the generation of this start, if that has not happened yet. No heartbeat is sent before it is
     /// durable.
     pub(super) fn begin(&mut self, now: Time, out: &mut OutboxOf<Self>) -> bool {
-        let GenerationState::Unrecorded { is_recorded, .. } = self.generation_state else { return false };
-        if is_recorded {
+        let GenerationState::Unrecorded { has_disk, .. } = self.generation_state else { return false };
+        if has_disk {
             self.recorded = self.generation;
             let ticket = out.persist(Record::Born { generation: self.generation });
             self.generation_state = GenerationState::Issued(Aside::new(ticket));
