@@ -63,8 +63,8 @@ const MACHINE: &[(&str, &[&str])] = &[
     ("CorrectedWhenDue", &["the deadline is first"]),
     ("AwayIsNeverLearned", &["stuck"]),
     ("BeatsBeforeDurable", &["lives are written down"]),
-    ("RestartIsAnInterval", &["a restart is told"]),
-    ("StaleHeartbeatTrusted", &["a restart is told"]),
+    ("RestartIsAnInterval", &["a restart is reported"]),
+    ("StaleHeartbeatTrusted", &["a restart is reported"]),
 ];
 
 #[test]

@@ -25,7 +25,7 @@ fn near(what: &str, actual: f64, expected: f64, within: f64) {
 }
 
 /// A detector that has received heartbeats at these times, in milliseconds.
-fn heard<M: Model>(model: M, beats: &[u64]) -> Detector<M> {
+fn receiving<M: Model>(model: M, beats: &[u64]) -> Detector<M> {
     let mut peer = Detector::new(model);
     for &beat in beats {
         peer.heartbeat(at(beat));
@@ -77,7 +77,7 @@ fn phi_matches_the_reference_values_of_akka() {
         (1_700, 11.893),
         (2_000, 23.118),
     ] {
-        let peer = heard(akka(NO_PAUSE), &(0..=1_100).map(|beat| beat * 1_000).collect::<Vec<_>>());
+        let peer = receiving(akka(NO_PAUSE), &(0..=1_100).map(|beat| beat * 1_000).collect::<Vec<_>>());
         near("φ", peer.phi(at(1_100_000 + millis)), phi, 1e-3);
     }
 
@@ -109,20 +109,24 @@ fn the_akka_model_passes_the_cases_of_akka() {
         peer.deadline(&threshold(settings)).is_some_and(|deadline| at(millis) < deadline)
     };
 
-    assert_eq!(heard(akka(NO_PAUSE), &[]).phi(at(5_000)), 0.0, "there is no φ before the first heartbeat");
-    let once = heard(akka(NO_PAUSE), &[0]);
+    assert_eq!(
+        receiving(akka(NO_PAUSE), &[]).phi(at(5_000)),
+        0.0,
+        "there is no φ before the first heartbeat"
+    );
+    let once = receiving(akka(NO_PAUSE), &[0]);
     near("φ of one heartbeat after its estimate", once.phi(at(1_000)), 0.301, 1e-3);
     near("after twice that", once.phi(at(2_000)), 4.499, 1e-3);
     assert!(once.phi(at(3_000)) > 15.0, "after thrice φ is large");
-    assert!(heard(akka(NO_PAUSE), &[0, 100]).phi(at(200)) > 0.0, "φ is above 0 after two");
+    assert!(receiving(akka(NO_PAUSE), &[0, 100]).phi(at(200)) > 0.0, "φ is above 0 after two");
 
     let three = Akka { threshold: 3.0, ..NO_PAUSE };
-    let missed = heard(akka(three), &[0, 1_000, 1_100]);
+    let missed = receiving(akka(three), &[0, 1_000, 1_100]);
     assert!(is_available(&missed, three, 1_200), "it is available");
     assert!(!is_available(&missed, three, 8_200), "it is dead when heartbeats are missed");
 
     let paused = Akka::default();
-    let mut outage = heard(akka(paused), &(0..1_000).map(|beat| beat * 1_000).collect::<Vec<_>>());
+    let mut outage = receiving(akka(paused), &(0..1_000).map(|beat| beat * 1_000).collect::<Vec<_>>());
     assert!(!is_available(&outage, paused, 999_000 + 300_000), "a pause of five minutes is noticed");
     let mut now = 999_000 + 300_100;
     outage.heartbeat(at(now));
@@ -135,13 +139,13 @@ fn the_akka_model_passes_the_cases_of_akka() {
     outage.heartbeat(at(now));
     assert!(is_available(&outage, paused, now + 900), "and it is back again");
 
-    let accepted = heard(akka(paused), &[0, 1_000, 2_000, 3_000]);
+    let accepted = receiving(akka(paused), &[0, 1_000, 2_000, 3_000]);
     assert!(is_available(&accepted, paused, 7_000), "a few may be missing");
-    let failing = heard(akka(paused), &[0, 1_000, 2_000, 3_000, 4_000, 5_000, 6_000]);
+    let failing = receiving(akka(paused), &[0, 1_000, 2_000, 3_000, 4_000, 5_000, 6_000]);
     assert!(!is_available(&failing, paused, 11_000), "but not many");
 
     let short = Akka { max_sample_size: 3, ..NO_PAUSE };
-    let mut forgetting = heard(akka(short), &[0, 100, 200, 300]);
+    let mut forgetting = receiving(akka(short), &[0, 100, 200, 300]);
     let before = forgetting.phi(at(400));
     for beat in [1_000, 1_500, 2_000, 2_500] {
         forgetting.heartbeat(at(beat));
@@ -154,8 +158,8 @@ fn the_akka_model_passes_the_cases_of_akka() {
 fn excuse_gives_akkas_timeouts() {
     let settings = Akka::default();
     let threshold = settings.threshold().unwrap();
-    let mut plain = heard(akka(settings), &[0]);
-    let mut excusing = heard(akka(settings), &[0]);
+    let mut plain = receiving(akka(settings), &[0]);
+    let mut excusing = receiving(akka(settings), &[0]);
 
     // Akka's rule, in milliseconds.
     let mut history = vec![750.0, 1_250.0];
@@ -192,7 +196,7 @@ fn excuse_gives_akkas_timeouts() {
 #[test]
 fn the_akka_model_learns_intervals_up_to_the_timeout_of_a_new_peer() {
     for settings in [Akka::default(), Akka { min_std_deviation: ms(400), ..NO_PAUSE }] {
-        let peer = heard(akka(settings), &[0]);
+        let peer = receiving(akka(settings), &[0]);
         let timeout = peer.deadline(&settings.threshold().unwrap()).unwrap().since(at(0));
         let longest = peer.model().memory().longest();
         near("the longest interval", longest.as_secs_f64(), timeout.as_secs_f64(), 1e-6);
@@ -227,7 +231,7 @@ fn windows_keep_the_same_intervals_as_akka() {
 #[test]
 pub(crate) fn the_cassandra_model_passes_the_cases_of_cassandra() {
     let settings = Cassandra { sample_size: 4, ..Cassandra::default() };
-    let peer = heard(settings.model().expect("a model"), &[111, 222, 333, 444, 555]);
+    let peer = receiving(settings.model().expect("a model"), &[111, 222, 333, 444, 555]);
     near("φ after one mean", peer.phi(at(666)), 0.4342, 1e-4);
     near("φ after 22", peer.phi(at(3_000)), 9.566, 1e-3);
     let convict = settings.threshold().unwrap();
@@ -236,11 +240,11 @@ pub(crate) fn the_cassandra_model_passes_the_cases_of_cassandra() {
     assert_eq!(deadline, Some(555_000_000 + 2_044_695_563), "it is convicted after 18.42 means");
 
     // After a single heartbeat, the long initial interval applies.
-    let once = heard(Cassandra::default().model().expect("a model"), &[0]);
+    let once = receiving(Cassandra::default().model().expect("a model"), &[0]);
     assert_eq!(once.deadline(&convict).map(Time::as_nanos), Some(36_841_361_488), "36.8 s after the first");
 
     // An interval that is too long does not change the mean.
-    let mut away = heard(settings.model().expect("a model"), &[111, 222, 333, 444, 555]);
+    let mut away = receiving(settings.model().expect("a model"), &[111, 222, 333, 444, 555]);
     away.heartbeat(at(2_556));
     near("the mean", away.model().expected(away.stats()), 111e6, 16.0);
 }
@@ -256,7 +260,7 @@ fn the_chitchat_model_passes_the_cases_of_chitchat() {
         ..Chitchat::default()
     };
     let theirs = |peer: &Detector<_>, millis: u64| peer.phi(at(millis)) * LN_10;
-    let mut peer = heard(settings.model().expect("a model"), &[0, 3_000]);
+    let mut peer = receiving(settings.model().expect("a model"), &[0, 3_000]);
     near("φ at once", theirs(&peer, 3_000), 0.0, 1e-12);
     near("φ after a second", theirs(&peer, 4_000), 1.0 / 2.5, 1e-12);
     peer.heartbeat(at(9_000));
@@ -265,7 +269,7 @@ fn the_chitchat_model_passes_the_cases_of_chitchat() {
     // Versions with a prior: (Σ + 5 · 5 s) / (n + 5).
     let settings = Chitchat::default();
     let suspect = settings.threshold().unwrap();
-    let mut peer = heard(settings.model().expect("a model"), &[0]);
+    let mut peer = receiving(settings.model().expect("a model"), &[0]);
     assert!(peer.phi(at(1_000)) < suspect.phi(), "alive after a second");
     assert!(peer.phi(at(40_001)) >= suspect.phi(), "dead after forty");
     peer.heartbeat(at(1_000));

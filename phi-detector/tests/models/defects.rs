@@ -4,17 +4,13 @@ use std::time::Duration;
 
 use quorate_machine::{Rng, Time};
 use quorate_phi_detector::{
-    Beat, Detector, Model as _, Stamp, Threshold, gauss,
+    Beat, Detector, Model as _, Stamp, gauss,
     memory::{Decay, DecayStats, Memory as _, Window, WindowStats},
     model::{AnyModel, Exponential, Normal},
 };
 use quorate_sim::depth;
 
-use super::kinds::{Peer, all, ms, window};
-
-fn threshold(phi: f64) -> Threshold {
-    Threshold::new(phi).expect("a threshold")
-}
+use super::kinds::{Peer, all, ms, threshold, window};
 
 /// A window of a thousand intervals, and a deviation of at least ten milliseconds.
 fn normal() -> Normal {

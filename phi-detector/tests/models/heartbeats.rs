@@ -11,12 +11,12 @@ use super::kinds::{all, ms, thresholds, window};
 
 /// A reference model of the heartbeats received so far.
 #[derive(Default)]
-struct Heard {
+struct Received {
     last: Option<u64>,
     stamp: Option<Stamp>,
 }
 
-impl Heard {
+impl Received {
     /// The expected kind of a heartbeat with this stamp.
     fn classify(&self, stamp: Stamp) -> Beat {
         match self.stamp {
@@ -94,20 +94,20 @@ pub(crate) fn stale_heartbeats_change_nothing() {
 
 #[test]
 fn heartbeats_are_classified_by_their_stamps() {
-    let mut heard = Heard::default();
+    let mut received = Received::default();
     deliveries(2, |peer, now, stamp, _| {
         if peer.last().is_none() {
-            heard = Heard::default();
+            received = Received::default();
         }
-        let expected = heard.classify(stamp);
+        let expected = received.classify(stamp);
         let beat = peer.stamped(now, stamp);
-        assert_eq!(beat, expected, "{stamp:?} after {:?} is {beat:?}, not {expected:?}", heard.stamp);
+        assert_eq!(beat, expected, "{stamp:?} after {:?} is {beat:?}, not {expected:?}", received.stamp);
         if beat != Beat::Stale {
-            heard.last = Some(heard.last.unwrap_or(0).max(now.as_nanos()));
-            heard.stamp = Some(stamp);
+            received.last = Some(received.last.unwrap_or(0).max(now.as_nanos()));
+            received.stamp = Some(stamp);
         }
-        assert_eq!(peer.last().map(Time::as_nanos), heard.last);
-        assert_eq!(peer.stamp(), heard.stamp);
+        assert_eq!(peer.last().map(Time::as_nanos), received.last);
+        assert_eq!(peer.stamp(), received.stamp);
     });
 }
 
@@ -147,7 +147,7 @@ pub(crate) fn a_backward_clock_step_changes_nothing() {
         let stats = *peer.stats();
         let counted = peer.counts();
         let beat = peer.stamped(now, stamp);
-        assert!(peer.last() >= last, "last heard at {:?}, and before that at {last:?}", peer.last());
+        assert!(peer.last() >= last, "last received at {:?}, and before that at {last:?}", peer.last());
         if last > Some(now) && matches!(beat, Beat::Next { .. }) {
             assert_eq!(*peer.stats(), stats);
             assert_eq!(peer.counts().backwards, counted.backwards + 1);

@@ -17,6 +17,10 @@ pub(crate) fn window(samples: u16, longest: Duration) -> Window {
     Window::new(samples, longest).expect("a window")
 }
 
+pub(crate) fn threshold(phi: f64) -> Threshold {
+    Threshold::new(phi).expect("a threshold")
+}
+
 /// Models of each kind, with usual and extreme settings.
 pub(crate) fn all() -> Vec<(&'static str, AnyModel)> {
     let day = Window::LONGEST_MAX;
@@ -68,7 +72,7 @@ pub(crate) fn all() -> Vec<(&'static str, AnyModel)> {
 /// Thresholds from the minimum to the maximum.
 pub(crate) fn thresholds() -> Vec<Threshold> {
     [1e-6, 0.01, 0.3, std::f64::consts::LOG10_2, 0.5, 1.0, 2.0, 3.0, 4.5, 8.0, 16.0, 100.0, 323.0, 1e4, 1e6]
-        .map(|phi| Threshold::new(phi).expect("a threshold"))
+        .map(threshold)
         .to_vec()
 }
 

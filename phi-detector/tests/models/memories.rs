@@ -10,7 +10,7 @@ use quorate_phi_detector::{
 };
 use quorate_sim::depth;
 
-use super::kinds::{Trace, ms, window};
+use super::kinds::{Peer, Trace, ms, window};
 
 /// The sums and deviations of a window equal those of its intervals, recomputed.
 #[allow(clippy::cast_precision_loss, reason = "the oracle is compared with a bound on that")]
@@ -21,7 +21,7 @@ fn window_statistics_match_the_recorded_intervals() {
     for (samples, longest, beyond) in [
         (1, ms(10_000), Beyond::Drop),
         (100, ms(60), Beyond::Clamp),
-        // The longest interval would be rounded up to 2²⁶ units.
+        // The longest interval would be rounded up to a power of two.
         (10, Duration::from_nanos((1 << 27) - 1), Beyond::Clamp),
         (1000, ms(10_000), Beyond::Drop),
         (4096, Window::LONGEST_MAX, Beyond::Clamp),
@@ -76,6 +76,8 @@ fn window_statistics_match_the_recorded_intervals() {
 #[test]
 fn decaying_memories_are_weighted_means() {
     let decay = Decay::new(50, ms(10_000)).expect("a memory");
+    assert_eq!(decay.slots(), 0, "it needs no ring buffer");
+
     let mut stats = DecayStats::default();
     let mut weighted: Vec<(f64, f64)> = Vec::new();
     let mut chance = Rng::new(8);
@@ -110,17 +112,11 @@ fn decaying_memories_are_weighted_means() {
 #[test]
 fn a_decaying_model_expects_the_mean_interval() {
     let model = Normal::new(Decay::new(50, ms(1_000)).unwrap(), ms(10), ms(100)).unwrap();
-    let mut peer = super::kinds::Peer::new(model.into());
+    let mut peer = Peer::new(model.into());
     peer.receives(Trace::INTERVAL);
 
     let expected = peer.model.expected(&peer.stats);
     assert!((expected - 1e8).abs() < 1.0, "{expected} ns");
-}
-
-#[test]
-fn a_timeout_and_a_decaying_memory_need_no_ring_buffer() {
-    assert_eq!(Timeout::new(ms(1_000)).unwrap().slots(), 0);
-    assert_eq!(Decay::new(50, ms(1_000)).unwrap().slots(), 0);
 }
 
 #[test]
@@ -169,7 +165,7 @@ fn spans_may_be_of_any_scale() {
             ],
         ];
         for [small, large] in pairs {
-            let [mut one, mut other] = [small, large].map(super::kinds::Peer::new);
+            let [mut one, mut other] = [small, large].map(Peer::new);
             let mut chance = Rng::new(u64::from(bits));
             for nth in 0..300 {
                 let trace = if nth % 150 < 75 { Trace::Losses } else { Trace::Jitter };
@@ -198,6 +194,7 @@ fn invalid_models_are_rejected() {
     let second = ms(1_000);
     let usual = window(100, second);
 
+    assert_eq!(Timeout::new(second).map(|model| model.slots()), Ok(0), "it needs no ring buffer");
     assert_eq!(Window::new(0, second), Err(WindowError::Samples { samples: 0 }));
     assert_eq!(Window::new(4_097, second), Err(WindowError::Samples { samples: 4_097 }));
     for longest in [zero, longer, Duration::MAX] {

@@ -146,24 +146,10 @@ fn a_heartbeat_that_is_exactly_on_schedule_after_a_stall_is_learned() {
     let mut receiver = Receiver { peer: Detector::new(model), now: 0 };
     receiver.receive(INTERVAL, 1);
     receiver.receive(2 * INTERVAL + SHIFT + 1, 2);
-    assert_eq!(receiver.peer.counts().dropped, 1);
+    assert_eq!(receiver.peer.counts().dropped, 1, "the stalled heartbeat");
 
     receiver.receive(20 * INTERVAL, 20);
-    assert_eq!(receiver.peer.counts().dropped, 1);
-}
-
-/// 85 heartbeats are on time, and 16 are 100 ms late. The mean of the first hundred expects the last one 15 ms late.
-#[test]
-fn a_lasting_rise_of_the_delay_restarts_the_window_only_beyond_the_margin() {
-    for (margin, arrivals) in [(85, 101), (84, 1)] {
-        let model = Chen::new(1_000, ms(INTERVAL), ms(margin)).unwrap();
-        let mut receiver = Receiver { peer: Detector::new(model), now: 0 };
-        for sequence in 1..=101 {
-            let delay = if sequence > 85 { 100 } else { 0 };
-            receiver.receive(sequence * INTERVAL + delay, sequence);
-        }
-        assert_eq!(receiver.peer.stats().arrivals(), arrivals, "with a margin of {margin} ms");
-    }
+    assert_eq!(receiver.peer.counts().dropped, 1, "the heartbeat on schedule");
 }
 
 /// A pause within the shift is at first learned like jitter, so the margin must also cover one interval.

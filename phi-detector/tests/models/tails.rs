@@ -9,14 +9,10 @@ use quorate_phi_detector::{
 };
 use quorate_sim::depth;
 
-use super::kinds::{Peer, Trace, ms, thresholds, window};
+use super::kinds::{Peer, Trace, ms, threshold, thresholds, window};
 
 fn tail(samples: u16) -> Tail {
     Tail::new(window(samples, ms(10_000)), ms(1), ms(100)).expect("a model")
-}
-
-fn threshold(phi: f64) -> Threshold {
-    Threshold::new(phi).expect("a threshold")
 }
 
 /// The statistics of a window, recomputed from its ring buffer.
@@ -326,9 +322,11 @@ fn a_threshold_at_the_rarity_of_outliers_has_the_shortest_horizon() {
     let mut peer = Peer::new(Tail::new(window(1_000, ms(10_000)), ms(5), ms(1_000)).unwrap().into());
     for heartbeats in 1..1_000 {
         peer.receives(Trace::INTERVAL);
-        let rarity = peer.phi(250_000_000);
+        let on_the_plateau = Trace::INTERVAL * 5 / 2;
+        let rarity = peer.phi(on_the_plateau);
+        let just_above = f64::from_bits(rarity.to_bits() + 1);
 
-        for phi in [3.0, rarity, f64::from_bits(rarity.to_bits() + 1)] {
+        for phi in [3.0, rarity, just_above] {
             let horizon = peer.horizon(&threshold(phi));
             assert!(peer.phi(horizon) >= phi, "{heartbeats} heartbeats, φ {phi}: {horizon} ns");
             assert!(peer.phi(horizon - 2) < phi, "{heartbeats} heartbeats, φ {phi}: {horizon} ns");

@@ -187,7 +187,7 @@ fn falling_back_to_an_extra_one() -> Pair {
     lab
 }
 
-/// A pause until 6.2 s has missed no timer, so the monitor cannot tell it from idle time.
+/// A pause until 6.2 s has missed no timer, so the monitor cannot distinguish it from idle time.
 #[test]
 fn a_deadline_that_falls_back_to_an_extra_one_leaves_time_to_read_a_backlog() {
     let mut lab = falling_back_to_an_extra_one();
@@ -200,6 +200,8 @@ fn a_deadline_that_falls_back_to_an_extra_one_leaves_time_to_read_a_backlog() {
 #[test]
 fn a_deadline_that_falls_back_to_an_extra_one_is_at_most_a_quarter_of_the_margin_late() {
     let mut lab = falling_back_to_an_extra_one();
-    lab.run(Duration::from_millis(6_250 + 500 / 4));
+    let extra_deadline = Duration::from_millis(6_250);
+    let margin = SECOND / 2;
+    lab.run(extra_deadline + margin / 4);
     assert!(has_suspected(&mut lab));
 }

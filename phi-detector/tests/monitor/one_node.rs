@@ -14,7 +14,7 @@ use quorate_phi_detector::{
 use quorate_sim::{depth, harness::pick};
 
 use super::{
-    cluster::{self, BEAT, Watcher, beats, hears},
+    cluster::{self, BEAT, Watcher, beats, listens},
     own_clock::{Observed, OwnClock},
 };
 
@@ -175,11 +175,11 @@ impl Search {
 
     /// Each unresponsive peer reaches all levels, and is trusted again after its restart.
     fn check_suspicions(&mut self) {
-        let mut heard = Vec::new();
+        let mut monitored = Vec::new();
         for (peer, watched) in self.watcher.watched.clone() {
-            if hears(watched.duty) {
+            if listens(watched.duty) {
                 self.submit(Command::Watch { peer, duty: Duty::Hear });
-                heard.push(peer);
+                monitored.push(peer);
             } else {
                 self.submit(Command::Forget { peer });
             }
@@ -187,7 +187,7 @@ impl Search {
         self.run(Duration::from_secs(3_600));
 
         let levels = self.monitor.config().levels.len();
-        for peer in heard {
+        for peer in monitored {
             assert_eq!(usize::from(self.watcher.watched[&peer].levels), levels, "seed {}: {peer}", self.seed);
 
             let message = Message::Heartbeat(Stamp { generation: u64::MAX, sequence: 1 });

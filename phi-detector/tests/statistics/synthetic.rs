@@ -88,7 +88,7 @@ fn traces_have_the_configured_distribution() {
 }
 
 /// A regime ends between two heartbeats with probability 1 − e^−0.1, and every second time the other one follows.
-/// So 4,000 heartbeats see 190 ± 13.5 · 5 changes.
+/// So 4,000 heartbeats see 190 changes on average, and 68 more or fewer are five standard deviations.
 #[test]
 fn regimes_last_for_the_configured_time() {
     let jitter = vec![Spread::None, Spread::Normal { deviation: Duration::from_millis(1) }];
