@@ -4,20 +4,13 @@
 mod checks;
 mod properties;
 
-use std::{
-    collections::BTreeSet,
-    hash::{DefaultHasher, Hash, Hasher},
-};
+use std::collections::BTreeSet;
 
 use quorate_vclock::{
     Causality, DenseClock, Dot, DotRange, Gap, Overflow, SlotError, VClock, frontier, sort_causally,
 };
 
-fn hash_of(clock: &VClock<&str>) -> u64 {
-    let mut hasher = DefaultHasher::new();
-    clock.hash(&mut hasher);
-    hasher.finish()
-}
+use crate::common::hash;
 
 #[test]
 fn textbook_examples_compare_as_expected() {
@@ -42,7 +35,7 @@ fn equal_clocks_are_equal_however_they_came_about() {
     }
     let listed = VClock::from([("b", 1), ("c", 1), ("a", 2), ("d", 0), ("a", 1)]);
     assert_eq!(grown, listed);
-    assert_eq!(hash_of(&grown), hash_of(&listed));
+    assert_eq!(hash(&grown), hash(&listed));
     assert_eq!(grown.to_string(), "{a:2, b:1, c:1}");
 }
 
@@ -187,8 +180,10 @@ fn a_dense_clock_is_a_vector_clock_of_its_slots() {
 /// Long clocks are compared in blocks, which may differ in their actors, their counters, or both.
 #[test]
 fn clocks_compare_the_same_if_each_actor_is_replaced_by_many() {
+    const SLOTS_PER_ACTOR: usize = 32;
     let widen = |clock: VClock<u8>| {
-        let counters: [u64; 96] = std::array::from_fn(|slot| clock.get(&(slot as u8 / 32)));
+        let counter_of = |slot| clock.get(&u8::try_from(slot / SLOTS_PER_ACTOR).unwrap());
+        let counters: [u64; 3 * SLOTS_PER_ACTOR] = std::array::from_fn(counter_of);
         let long: VClock<usize> = counters.into_iter().enumerate().step_by(4).collect();
         (clock, long, DenseClock::from(counters))
     };

@@ -8,6 +8,7 @@
 
 mod broadcast;
 mod clocks;
+mod common;
 mod delivery;
 mod sets;
 mod text;

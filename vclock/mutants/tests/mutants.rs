@@ -8,6 +8,8 @@ extern crate quorate_vclock_mutants as quorate_vclock;
 mod bytes;
 #[path = "../../tests/clocks/checks.rs"]
 mod clocks;
+#[path = "../../tests/common.rs"]
+mod common;
 #[path = "../../tests/broadcast/contacts.rs"]
 mod contacts;
 #[path = "../../tests/sets/contexts.rs"]

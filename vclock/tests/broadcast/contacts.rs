@@ -104,6 +104,18 @@ impl Group {
         self.lab.lose(|_, _, _| false);
     }
 
+    fn heal_for(&mut self, duration: Duration) {
+        self.heal();
+        self.run(duration);
+    }
+
+    fn lose_admission_of(&mut self, id: u64) {
+        self.lab.lose(move |_, _, message| {
+            let Message::Data { entries } = message else { return false };
+            entries.iter().any(|entry| entry.payload == Content::Admit(NodeId(id)))
+        });
+    }
+
     fn node(&self, id: u64) -> &Broadcast {
         self.lab.node(NodeId(id)).expect("it runs")
     }
@@ -180,8 +192,7 @@ pub(crate) fn a_member_catches_up_after_all_others_were_replaced_in_its_absence(
     group.retire(3, 1);
     group.say(3, "missed");
 
-    group.heal();
-    group.run(2 * SECOND);
+    group.heal_for(2 * SECOND);
     group.assert_texts(&[2], &["missed"]);
 }
 
@@ -193,8 +204,7 @@ pub(crate) fn the_last_initial_member_recovers_from_a_lost_disk() {
         group.wipe(3, &[4, 5]);
         group.run(outage);
 
-        group.heal();
-        group.run(2 * SECOND);
+        group.heal_for(2 * SECOND);
         group.say(3, "late");
         group.assert_texts(&[3, 4], &["early", "late"]);
     }
@@ -209,8 +219,7 @@ pub(crate) fn the_only_initial_member_recovers_from_a_lost_disk() {
         group.wipe(1, &[2, 3]);
         group.run(outage);
 
-        group.heal();
-        group.run(2 * SECOND);
+        group.heal_for(2 * SECOND);
         group.assert_texts(&[1], &["early"]);
         group.say(1, "late");
         group.assert_texts(&[1, 2], &["early", "late"]);
@@ -255,8 +264,7 @@ pub(crate) fn the_only_initial_member_keeps_its_messages_until_the_members_that_
         group.compact(id);
     }
 
-    group.heal();
-    group.run(10 * SECOND);
+    group.heal_for(10 * SECOND);
     group.assert_texts(&[1, 2, 3], &["early", "late", "hasty"]);
 }
 
@@ -273,10 +281,7 @@ pub(crate) fn messages_that_were_kept_for_a_new_member_are_dropped_once_it_has_t
     group.compact(1);
     assert_eq!(group.node(1).status().store_entries, 2);
 
-    let is_admission = |entry: &Arc<Entry>| entry.payload == Content::Admit(NodeId(2));
-    group.lab.lose(
-        move |_, _, message| matches!(message, Message::Data { entries } if entries.iter().any(is_admission)),
-    );
+    group.lose_admission_of(2);
     group.start(2, &[1]);
     group.lab.send(NodeId(1), NodeId(2), Message::Data { entries });
     group.run(2 * SECOND);
@@ -320,8 +325,7 @@ pub(crate) fn a_member_that_has_left_does_not_hold_up_the_contacts() {
     group.run(2 * SECOND);
     group.lab.crash(NodeId(1));
 
-    group.heal();
-    group.run(5 * SECOND);
+    group.heal_for(5 * SECOND);
     assert_eq!(group.node(3).status().members, [NodeId(3), NodeId(4)]);
 }
 
@@ -334,10 +338,7 @@ pub(crate) fn a_new_node_joins_through_a_contact_that_was_admitted_again() {
     group.submit(1, Command::Admit(NodeId(2)));
     group.retire(2, 1);
 
-    let is_admission = |entry: &Arc<Entry>| entry.payload == Content::Admit(NodeId(2));
-    group.lab.lose(
-        move |_, _, message| matches!(message, Message::Data { entries } if entries.iter().any(is_admission)),
-    );
+    group.lose_admission_of(2);
     group.admit(2, 3);
     assert_eq!(group.node(3).status().members, [NodeId(1)]);
 
@@ -434,8 +435,7 @@ fn a_removed_contact_cannot_remove_the_last_member() {
     group.isolate(3);
     group.submit(1, Command::Remove(NodeId(2)));
     group.submit(3, Command::Remove(NodeId(1)));
-    group.heal();
-    group.run(10 * SECOND);
+    group.heal_for(10 * SECOND);
     assert_eq!(group.node(1).status().members, [NodeId(1)]);
 }
 
@@ -510,8 +510,7 @@ fn a_member_catches_up_from_a_contact_that_a_removed_node_has_admitted() {
     group.retire(4, 2);
     group.lab.crash(NodeId(3));
 
-    group.heal();
-    group.run(10 * SECOND);
+    group.heal_for(10 * SECOND);
     for id in [1, 4] {
         assert_eq!(group.node(id).status().members, [NodeId(1), NodeId(4)], "on node {id}");
     }

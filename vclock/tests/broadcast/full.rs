@@ -98,6 +98,12 @@ impl Group {
         (0..messages_max).take_while(|_| self.accepts(id, message.clone())).count()
     }
 
+    fn assert_converges_after_healing(&mut self, seconds: usize) {
+        self.lab.lose(|_, _, _| false);
+        self.work(seconds);
+        self.assert_converged();
+    }
+
     /// Every member has delivered every message, and the stores are empty.
     fn assert_converged(&self) {
         let all: Vec<_> = MEMBERS.iter().filter_map(|id| self.lab.node(*id)).map(Broadcast::status).collect();
@@ -137,9 +143,7 @@ pub(crate) fn full_stores_empty_when_members_meet() {
         for id in MEMBERS {
             group.start(id, Config { store_bytes_max, repair_bytes_max, ..config(id, 1) });
         }
-        group.lab.lose(|_, _, _| false);
-        group.work(120);
-        group.assert_converged();
+        group.assert_converges_after_healing(120);
     }
 }
 
@@ -161,9 +165,7 @@ pub(crate) fn messages_without_their_causes_block_no_member() {
         group.fill(lost);
         group.lab.replace_disk(lost, Image::default());
         group.start(lost, config(lost, birth));
-        group.lab.lose(|_, _, _| false);
-        group.work(20);
-        group.assert_converged();
+        group.assert_converges_after_healing(20);
 
         for id in MEMBERS.into_iter().filter(|id| *id != lost) {
             let accepted = group.fill(id);
@@ -185,9 +187,7 @@ pub(crate) fn the_largest_message_is_repaired() {
     group.accepts(MEMBERS[0], Command::Broadcast(vec![7; 1_000].into()));
     group.work(1);
 
-    group.lab.lose(|_, _, _| false);
-    group.work(10);
-    group.assert_converged();
+    group.assert_converges_after_healing(10);
 }
 
 /// Membership changes are not delivered as messages, so the application's cut never includes the last ones.
@@ -213,9 +213,7 @@ pub(crate) fn first_messages_fit_into_full_clocks() {
         group.fill_with(id, 1);
     }
 
-    group.lab.lose(|_, _, _| false);
-    group.work(10);
-    group.assert_converged();
+    group.assert_converges_after_healing(10);
     assert_eq!(group.lab.node(MEMBERS[0]).unwrap().delivered().len(), MEMBERS.len());
 }
 
@@ -284,12 +282,16 @@ pub(crate) fn full_stores_accept_a_removal_and_then_empty() {
 /// share of the smallest legal store.
 #[test]
 fn full_stores_drain_if_the_clocks_exceed_the_limit_of_origins() {
+    const SMALLEST_STORE: usize = 2_112;
     let ids: Vec<_> = (1..=8).map(NodeId).collect();
     let mut lab = Lab::<Broadcast>::new();
     for id in &ids {
-        let limits =
-            Config { payload_bytes_max: 8, store_bytes_max: 2_112, ..Config::new(*id, 1, ids.clone()) };
-        lab.start(*id, Config { members_max: 8, origins_max: 1, ..limits }).unwrap();
+        let mut config = Config::new(*id, 1, ids.clone());
+        config.payload_bytes_max = 8;
+        config.store_bytes_max = SMALLEST_STORE;
+        config.members_max = ids.len();
+        config.origins_max = 1;
+        lab.start(*id, config).unwrap();
     }
     let compact_for = |lab: &mut Lab<Broadcast>, seconds| {
         for _ in 0..seconds {
@@ -301,6 +303,7 @@ fn full_stores_drain_if_the_clocks_exceed_the_limit_of_origins() {
         }
     };
 
+    // The first round lengthens the clocks, and the second fills the stores. The halves of the group meet first.
     for broadcasts in [1, 20] {
         lab.lose(|_, _, _| true);
         for id in ids.repeat(broadcasts) {
@@ -312,5 +315,7 @@ fn full_stores_drain_if_the_clocks_exceed_the_limit_of_origins() {
         lab.lose(|_, _, _| false);
         compact_for(&mut lab, 20);
     }
-    assert!(ids.iter().all(|id| lab.node(*id).unwrap().status().store_entries == 0));
+    for id in ids {
+        assert_eq!(lab.node(id).unwrap().status().store_entries, 0, "{id}");
+    }
 }

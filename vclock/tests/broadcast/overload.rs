@@ -81,12 +81,16 @@ fn a_group_recovers_on_any_transport() {
     }
 }
 
-/// The 99th percentile of the time until a member delivers a message, if links without delay lose a fifth.
-fn delivery_with_loss(seed: u64) -> Duration {
-    let mut lab = Lab::new();
+fn start_group(mut lab: Lab<Broadcast>) -> Lab<Broadcast> {
     for id in IDS {
         Causal::default().start(&mut lab, id);
     }
+    lab
+}
+
+/// The 99th percentile of the time until a member delivers a message, if links without delay lose a fifth.
+fn delivery_with_loss(seed: u64) -> Duration {
+    let mut lab = start_group(Lab::new());
     let mut rng = Rng::new(seed);
     lab.lose(move |_, _, _| rng.below(5) == 0);
 
@@ -140,7 +144,8 @@ fn burst(cluster: &mut Cluster<Causal>, megabytes: usize) {
 }
 
 #[track_caller]
-fn assert_all_delivered(cluster: &Cluster<Causal>, cost_max: f64) {
+fn assert_delivers_within(cluster: &mut Cluster<Causal>, duration: Duration, cost_max: f64) {
+    cluster.run(duration);
     assert_eq!(cluster.progress().min(), Some(cluster.calls.len() as u64));
     assert!(cluster.cost() <= cost_max, "each message was sent {:.2} times", cluster.cost());
 }
@@ -153,24 +158,19 @@ pub(crate) fn a_returning_member_is_sent_little_more_than_it_lacks() {
     cluster.run(6 * SECOND);
 
     cluster.start_node(RECEIVER);
-    cluster.run(6 * SECOND);
-    assert_all_delivered(&cluster, 1.2);
+    assert_delivers_within(&mut cluster, 6 * SECOND, 1.2);
 }
 
 #[test]
 pub(crate) fn a_burst_does_not_overflow_the_send_queue() {
     let mut cluster = cluster(200.0);
     burst(&mut cluster, 100);
-    cluster.run(5 * SECOND);
-    assert_all_delivered(&cluster, 1.01);
+    assert_delivers_within(&mut cluster, 5 * SECOND, 1.01);
 }
 
 #[test]
 pub(crate) fn digests_omit_messages_that_wait_for_the_send_window() {
-    let mut lab = Lab::new();
-    for id in IDS {
-        Causal::default().start(&mut lab, id);
-    }
+    let mut lab = start_group(Lab::new());
     lab.run(SECOND);
 
     lab.lose(|_, _, _| true);
@@ -199,8 +199,7 @@ pub(crate) fn digests_omit_messages_that_wait_for_the_send_window() {
 pub(crate) fn the_send_window_does_not_slow_a_fast_link() {
     let mut cluster = cluster(10_000.0);
     burst(&mut cluster, 100);
-    cluster.run(SECOND / 10);
-    assert_all_delivered(&cluster, 1.01);
+    assert_delivers_within(&mut cluster, SECOND / 10, 1.01);
 }
 
 #[test]
@@ -208,8 +207,7 @@ pub(crate) fn queued_messages_are_not_requested_from_another_member() {
     let mut cluster = cluster(50.0);
     cluster.stall(RECEIVER, SECOND);
     cluster.offer(20.0, 5 * SECOND);
-    cluster.run(2 * SECOND);
-    assert_all_delivered(&cluster, 1.01);
+    assert_delivers_within(&mut cluster, 2 * SECOND, 1.01);
 }
 
 #[test]
@@ -225,18 +223,14 @@ fn full_windows_drain_despite_loss_and_restarts() {
         cluster.lab.crash(victim);
         cluster.run(Duration::from_millis(50 * seed));
         cluster.start_node(victim);
-        cluster.run(30 * SECOND);
-        assert_all_delivered(&cluster, 2.0);
+        assert_delivers_within(&mut cluster, 30 * SECOND, 2.0);
     }
 }
 
 /// The link from the sender carries two messages per second, and none of them is lost.
 #[test]
 pub(crate) fn a_slow_link_is_bypassed() {
-    let mut lab = Lab::new();
-    for id in IDS {
-        Causal::default().start(&mut lab, id);
-    }
+    let mut lab = start_group(Lab::new());
     lab.run(SECOND);
 
     lab.lose(|from, to, _| from == SENDER && to == RECEIVER);
@@ -264,16 +258,14 @@ pub(crate) fn a_burst_that_digests_overtake_is_not_requested_as_a_whole() {
     for _ in 0..100 {
         cluster.submit();
     }
-    cluster.run(6 * SECOND);
-    assert_all_delivered(&cluster, 1.3);
+    assert_delivers_within(&mut cluster, 6 * SECOND, 1.3);
 }
 
 #[test]
 pub(crate) fn a_backlog_that_digests_overtake_is_not_requested() {
     let mut cluster = on_streams(50.0, 50_000);
     cluster.offer(250.0, 4 * SECOND);
-    cluster.run(6 * SECOND);
-    assert_all_delivered(&cluster, 1.01);
+    assert_delivers_within(&mut cluster, 6 * SECOND, 1.01);
 }
 
 #[test]
@@ -286,8 +278,7 @@ pub(crate) fn a_long_gap_of_small_messages_takes_few_round_trips() {
     cluster.run(2 * SECOND);
 
     cluster.start_node(RECEIVER);
-    cluster.run(SECOND / 2);
-    assert_all_delivered(&cluster, 2.0);
+    assert_delivers_within(&mut cluster, SECOND / 2, 2.0);
 }
 
 /// No later message reveals the gap. The sender's next digest does, and the request follows an interval later.
@@ -309,10 +300,7 @@ pub(crate) fn the_lost_end_of_a_burst_arrives_within_two_intervals() {
 
 /// Returns how many requests a member sends in 0.8 s after its first one, which all are lost.
 fn repeated_requests(has_earlier_message: bool) -> usize {
-    let mut lab = Lab::new();
-    for id in IDS {
-        Causal::default().start(&mut lab, id);
-    }
+    let mut lab = start_group(Lab::new());
     if has_earlier_message {
         lab.submit(SENDER, Command::Broadcast("earlier".into()));
     }
@@ -370,10 +358,7 @@ pub(crate) fn a_group_recovers_from_a_burst_that_digests_overtake() {
 /// sending. Returns by how many messages the receiver lags a second later.
 fn lag_with_duplicates(delay: Duration) -> u64 {
     const STEP: Duration = Duration::from_millis(5);
-    let mut lab = Lab::new();
-    for id in IDS {
-        Causal::default().start(&mut lab, id);
-    }
+    let mut lab = start_group(Lab::new());
     lab.run(SECOND);
 
     // The loop carries the messages.
@@ -416,9 +401,7 @@ fn a_loss_is_repaired_although_every_message_arrives_twice() {
 fn after_an_outage(latency: Duration) -> Lab<Broadcast> {
     let mut lab = Lab::new();
     lab.delay(move |_, _, _| latency);
-    for id in IDS {
-        Causal::default().start(&mut lab, id);
-    }
+    let mut lab = start_group(lab);
     lab.run(SECOND);
     lab.submit(SENDER, Command::Broadcast("earlier".into()));
     lab.run(latency);

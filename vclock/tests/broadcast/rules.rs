@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use quorate_machine::{Durable, Effect, Input, Machine, NodeId, OutboxOf, Tag, Time};
-use quorate_sim::harness::digest;
+use quorate_sim::harness;
 use quorate_vclock::{
     Dot, DotRange, VClock,
     broadcast::{
@@ -24,6 +24,10 @@ pub(crate) fn dot(node: NodeId, counter: u64) -> Dot<Origin> {
     Dot::new(origin(node), counter).expect("counted from 1")
 }
 
+fn config() -> Config {
+    Config::new(ONE, 1, vec![ONE, TWO])
+}
+
 /// A node with its outbox and its disk.
 pub(crate) struct Rig {
     pub(crate) node: Broadcast,
@@ -38,7 +42,7 @@ pub(crate) struct Rig {
 
 impl Rig {
     pub(crate) fn new(change: impl FnOnce(&mut Config)) -> Self {
-        let mut config = Config::new(ONE, 1, vec![ONE, TWO]);
+        let mut config = config();
         change(&mut config);
         Self::recovered(config, Image::default())
     }
@@ -61,7 +65,7 @@ impl Rig {
     }
 
     /// Feeds an input, completes all writes immediately, and wakes the node as long as its deadline is due.
-    pub(crate) fn feed(&mut self, input: Input<Message, Command>) {
+    fn feed(&mut self, input: Input<Message, Command>) {
         let mut inputs = vec![input];
         while let Some(input) = inputs.pop() {
             self.node.step(self.now, input, &mut self.out);
@@ -99,20 +103,22 @@ impl Rig {
         core::mem::take(&mut self.emitted)
     }
 
-    pub(crate) fn hear(&mut self, message: Message) -> Vec<Event> {
-        self.feed(Input::Receive { from: TWO, message });
+    pub(crate) fn receive(&mut self, message: Message) -> Vec<Event> {
+        self.receive_from(TWO, message)
+    }
+
+    pub(crate) fn receive_from(&mut self, from: NodeId, message: Message) -> Vec<Event> {
+        self.feed(Input::Receive { from, message });
         core::mem::take(&mut self.emitted)
     }
 
     pub(crate) fn receive_digest(&mut self, delivered: &[(Origin, u64)]) -> Vec<Event> {
-        self.receive_digest_from(TWO, delivered)
+        self.receive(digest(delivered))
     }
 
-    pub(crate) fn receive_digest_from(&mut self, from: NodeId, delivered: &[(Origin, u64)]) -> Vec<Event> {
-        let delivered = delivered.iter().copied().collect();
-        let message = Message::Digest { birth: 1, delivered, answer: false, want: None };
-        self.feed(Input::Receive { from, message });
-        core::mem::take(&mut self.emitted)
+    /// Restarts the node from its disk, and does not wake it.
+    fn restart(&mut self, config: Config) {
+        self.node = Broadcast::recover(config, self.image.clone(), 0, self.now).expect("usable");
     }
 
     /// The command is returned unchanged with this reason, and nothing else happens.
@@ -128,7 +134,28 @@ fn say(text: &'static str) -> Command {
     Command::Broadcast(Bytes::from_static(text.as_bytes()))
 }
 
-pub(crate) fn heard(counter: u64, after: &[(Origin, u64)], text: &'static str) -> Message {
+fn compact(cut: &[(Origin, u64)]) -> Command {
+    Command::Compact { cut: cut.iter().copied().collect(), state: "state".into() }
+}
+
+pub(crate) fn digest(delivered: &[(Origin, u64)]) -> Message {
+    Message::Digest { birth: 1, delivered: delivered.iter().copied().collect(), answer: false, want: None }
+}
+
+/// A request for the first message of node 1.
+fn request(answer: bool) -> Message {
+    let ranges = DotRange::new(origin(ONE), 1, 1).into_iter().collect();
+    let want = Some(Want { ranges, cut: VClock::new() });
+    Message::Digest { birth: 1, delivered: VClock::new(), answer, want }
+}
+
+/// One message that follows no message of another origin.
+pub(crate) fn single(dot: Dot<Origin>, payload: Content) -> Message {
+    Message::Data { entries: vec![Entry { dot, after: VClock::new(), payload }.into()] }
+}
+
+/// One message of node 2.
+pub(crate) fn data(counter: u64, after: &[(Origin, u64)], text: &'static str) -> Message {
     let after = after.iter().copied().collect();
     let payload = Content::Payload(Bytes::from_static(text.as_bytes()));
     Message::Data { entries: vec![Entry { dot: dot(TWO, counter), after, payload }.into()] }
@@ -177,7 +204,7 @@ fn broadcasts_beyond_a_limit_or_from_a_non_member_are_rejected() {
     let mut few = Rig::new(|config| config.members_max = 2);
     few.is_rejected(&Command::Admit(NodeId(3)), Refusal::TooManyMembers { max: 2 });
     let mut narrow = Rig::new(|config| config.origins_max = 1);
-    narrow.hear(heard(1, &[], "first"));
+    narrow.receive(data(1, &[], "first"));
     narrow.is_rejected(&say("hi"), Refusal::TooManyOrigins { max: 1 });
 }
 
@@ -185,11 +212,7 @@ fn broadcasts_beyond_a_limit_or_from_a_non_member_are_rejected() {
 fn a_snapshot_must_be_of_a_cut() {
     let mut rig = Rig::new(|_| ());
     rig.submit(say("one"));
-    rig.hear(heard(1, &[(origin(ONE), 1)], "two"));
-    let compact = |cut: &[(Origin, u64)]| Command::Compact {
-        cut: cut.iter().copied().collect(),
-        state: Bytes::from_static(b"state"),
-    };
+    rig.receive(data(1, &[(origin(ONE), 1)], "two"));
     let ahead = [(origin(ONE), 2)];
     rig.is_rejected(&compact(&ahead), Refusal::NotACut);
     let without_its_cause = [(origin(TWO), 1)];
@@ -204,15 +227,13 @@ fn stable_compacted_messages_are_dropped_and_served_as_a_snapshot() {
     let mut rig = Rig::new(|_| ());
     rig.submit(say("one"));
     rig.receive_digest(&[(origin(ONE), 1)]);
-    let cut = VClock::from([(origin(ONE), 1)]);
-    rig.submit(Command::Compact { cut: cut.clone(), state: Bytes::from_static(b"one") });
+    let cut = [(origin(ONE), 1)];
+    rig.submit(compact(&cut));
     assert_eq!((rig.node.status().store_entries, rig.node.status().store_bytes), (0, 0));
     assert_eq!(rig.image.entries().count(), 0);
     rig.sent.clear();
-    let ranges = DotRange::new(origin(ONE), 1, 1).into_iter().collect();
-    let want = Some(Want { ranges, cut: VClock::new() });
-    rig.hear(Message::Digest { birth: 1, delivered: VClock::new(), answer: false, want });
-    assert!(matches!(&rig.sent[..], [Message::Snapshot { snapshot, .. }] if snapshot.cut == cut));
+    rig.receive(request(false));
+    assert!(matches!(&rig.sent[..], [Message::Snapshot { snapshot, .. }] if snapshot.cut == cut.into()));
 
     // It continues counting where it was.
     let mut again = Rig::recovered(Config::new(ONE, 99, vec![ONE, TWO]), rig.image);
@@ -224,14 +245,11 @@ fn stable_compacted_messages_are_dropped_and_served_as_a_snapshot() {
 /// Otherwise installing it would lose them.
 #[test]
 pub(crate) fn a_snapshot_that_would_lose_delivered_messages_is_not_installed_without_them() {
-    let mut rig = Rig::new(|config| config.founders = vec![ONE, TWO]);
+    let mut rig = Rig::new(|_| ());
     rig.submit(say("ours"));
     let ours = rig.image.entries().next().cloned().expect("it is on disk");
     rig.receive_digest(&[(origin(ONE), 1)]);
-    rig.submit(Command::Compact {
-        cut: [(origin(ONE), 1)].into_iter().collect(),
-        state: Bytes::from_static(b"ours"),
-    });
+    rig.submit(compact(&[(origin(ONE), 1)]));
     assert_eq!(rig.image.entries().count(), 0, "it is only in the state");
 
     let theirs = Snapshot {
@@ -240,33 +258,41 @@ pub(crate) fn a_snapshot_that_would_lose_delivered_messages_is_not_installed_wit
         state: Bytes::from_static(b"theirs"),
     };
     let offer = |entries: Vec<Arc<Entry>>| Message::Snapshot { snapshot: Arc::new(theirs.clone()), entries };
-    assert_eq!(rig.hear(offer(vec![])), []);
+    assert_eq!(rig.receive(offer(vec![])), []);
     assert_eq!(*rig.node.delivered(), [(origin(ONE), 1)].into_iter().collect());
 
-    let events = rig.hear(offer(vec![Arc::new(ours)]));
+    let events = rig.receive(offer(vec![Arc::new(ours)]));
     assert!(matches!(&events[0], Event::Restored { snapshot } if **snapshot == theirs));
     assert_eq!(texts(&events), [b"ours"], "it is delivered again, after the other state");
     assert_eq!(*rig.node.delivered(), [(origin(ONE), 1), (origin(TWO), 1)].into_iter().collect());
 
-    assert_eq!(rig.hear(offer(vec![])), [], "it has nothing new");
+    assert_eq!(rig.receive(offer(vec![])), [], "it has nothing new");
     assert_eq!((rig.node.counters().full, rig.node.counters().repeated), (1, 1));
 }
 
 #[test]
 fn early_messages_wait_and_invalid_ones_are_counted() {
     let mut rig = Rig::new(|config| config.payload_bytes_max = 8);
-    assert_eq!(texts(&rig.hear(heard(2, &[], "second"))), [b""; 0]);
+    assert_eq!(texts(&rig.receive(data(2, &[], "second"))), [b""; 0]);
     assert_eq!(rig.node.waiting(), 1);
-    let events = rig.hear(heard(1, &[], "first"));
+    let events = rig.receive(data(1, &[], "first"));
     assert_eq!(texts(&events), [&b"first"[..], b"second"]);
-    rig.hear(heard(1, &[], "first"));
-    rig.hear(heard(3, &[(origin(TWO), 3)], "itself"));
-    rig.hear(heard(3, &[], "much too long"));
-    let unborn = Dot::new(Origin { node: TWO, birth: 0 }, 1).expect("counted from 1");
-    let entry = Entry { dot: unborn, after: VClock::new(), payload: Content::Admit(TWO) };
-    rig.hear(Message::Data { entries: vec![entry.into()] });
-    rig.hear(Message::Digest { birth: 0, delivered: VClock::new(), answer: true, want: None });
-    rig.feed(Input::Receive { from: NodeId(9), message: heard(3, &[], "strange") });
+
+    let unborn = Dot { actor: Origin { node: TWO, birth: 0 }, ..dot(TWO, 1) };
+    let unborn_digest = Message::Digest { birth: 0, delivered: VClock::new(), answer: true, want: None };
+    for (name, message) in [
+        ("a message that follows itself", data(3, &[(origin(TWO), 3)], "itself")),
+        ("a payload beyond the limit", data(3, &[], "much too long")),
+        ("a message of incarnation 0", single(unborn, Content::Admit(TWO))),
+        ("a digest of incarnation 0", unborn_digest),
+    ] {
+        let invalid = rig.node.counters().nonsense;
+        rig.receive(message);
+        assert_eq!(rig.node.counters().nonsense, invalid + 1, "{name}");
+    }
+
+    rig.receive(data(1, &[], "first"));
+    rig.receive_from(NodeId(9), data(3, &[], "strange"));
     let counters = rig.node.counters();
     assert_eq!((counters.repeated, counters.nonsense, counters.strangers), (1, 4, 1));
 }
@@ -277,9 +303,7 @@ fn requested_messages_are_sent_before_the_digest() {
     let mut rig = Rig::new(|_| ());
     rig.submit(say("one"));
     rig.sent.clear();
-    let ranges = DotRange::new(origin(ONE), 1, 1).into_iter().collect();
-    let want = Some(Want { ranges, cut: VClock::new() });
-    rig.hear(Message::Digest { birth: 1, delivered: VClock::new(), answer: true, want });
+    rig.receive(request(true));
     let [Message::Data { entries }, Message::Digest { .. }] = &rig.sent[..] else { panic!("{:?}", rig.sent) };
     assert_eq!(entries[0].dot, dot(ONE, 1));
 }
@@ -288,12 +312,10 @@ fn requested_messages_are_sent_before_the_digest() {
 #[test]
 fn a_delivery_is_acknowledged_once_although_the_peer_is_not_behind() {
     let mut rig = Rig::new(|_| ());
-    rig.hear(heard(1, &[], "first"));
+    rig.receive(data(1, &[], "first"));
     rig.receive_digest(&[(origin(TWO), 1)]);
     rig.run(3);
-
-    let delivered = VClock::from([(origin(TWO), 1)]);
-    assert_eq!(rig.sent, [Message::Digest { birth: 1, delivered, answer: false, want: None }]);
+    assert_eq!(rig.sent, [digest(&[(origin(TWO), 1)])]);
 }
 
 /// Members that know of a membership change cannot be apart from their group, so they need not wait for a contact.
@@ -303,7 +325,7 @@ fn messages_are_kept_for_an_unknown_contact_only_among_the_initial_members() {
         let mut rig = Rig::new(|config| config.contacts = vec![NodeId(3)]);
         rig.submit(command.clone());
         rig.receive_digest(&[(origin(ONE), 1)]);
-        rig.submit(Command::Compact { cut: rig.node.delivered().clone(), state: Bytes::new() });
+        rig.submit(compact(&[(origin(ONE), 1)]));
         assert_eq!(rig.node.status().store_entries, kept, "after {command:?}");
     }
 }
@@ -312,13 +334,12 @@ fn messages_are_kept_for_an_unknown_contact_only_among_the_initial_members() {
 #[test]
 fn a_broadcast_completes_although_a_snapshot_covers_its_dot_before_it_is_written() {
     let mut rig = Rig::new(|_| ());
-    let cut = VClock::from([(origin(ONE), 1)]);
-    let digest = Message::Digest { birth: 1, delivered: cut.clone(), answer: false, want: None };
+    let cut = [(origin(ONE), 1)];
     rig.node.step(rig.now, Input::Submit { tag: Tag(1), command: say("one") }, &mut rig.out);
-    rig.node.step(rig.now, Input::Receive { from: TWO, message: digest }, &mut rig.out);
+    rig.node.step(rig.now, Input::Receive { from: TWO, message: digest(&cut) }, &mut rig.out);
 
-    let snapshot = Snapshot { cut, members: rig.node.members().clone(), state: Bytes::new() };
-    let events = rig.hear(Message::Snapshot { snapshot: snapshot.into(), entries: vec![] });
+    let snapshot = Snapshot { cut: cut.into(), members: rig.node.members().clone(), state: Bytes::new() };
+    let events = rig.receive(Message::Snapshot { snapshot: snapshot.into(), entries: vec![] });
     assert!(events.iter().any(|event| event.tag() == Some(Tag(1))), "{events:?}");
 }
 
@@ -329,19 +350,17 @@ fn a_node_that_detects_an_impostor_stops_sending() {
     let mut rig = Rig::new(|_| ());
     assert_eq!(rig.receive_digest(&[(origin(ONE), 3)]), [Event::Impostor { seen: dot(ONE, 3) }]);
     rig.is_rejected(&say("hello"), Refusal::Impostor);
-    assert_eq!(rig.receive_digest(&[(origin(ONE), 4)]), [], "it is told once");
-    assert_eq!(texts(&rig.hear(heard(1, &[], "others"))), [b"others"], "it still hears the others");
+    assert_eq!(rig.receive_digest(&[(origin(ONE), 4)]), [], "it is reported once");
+    assert_eq!(texts(&rig.receive(data(1, &[], "others"))), [b"others"], "it still delivers");
 }
 
 #[test]
 fn digests_of_an_earlier_incarnation_are_ignored() {
     let mut rig = Rig::new(|_| ());
-    let digest = |birth, counter| {
-        let delivered = [(origin(TWO), counter)].into_iter().collect();
-        Message::Digest { birth, delivered, answer: false, want: None }
-    };
-    rig.hear(digest(5, 1));
-    rig.hear(digest(4, 9));
+    for (birth, counter) in [(5, 1), (4, 9)] {
+        let delivered = VClock::from([(origin(TWO), counter)]);
+        rig.receive(Message::Digest { birth, delivered, answer: false, want: None });
+    }
     assert_eq!((rig.node.birth_of(TWO), rig.node.counters().former), (5, 1));
 }
 
@@ -349,17 +368,16 @@ fn digests_of_an_earlier_incarnation_are_ignored() {
 /// admission wins over a concurrent removal.
 #[test]
 fn concurrent_membership_changes_converge() {
-    let about = |node, counter, payload| Entry { dot: dot(node, counter), after: VClock::new(), payload };
     let changes = [
-        about(TWO, 1, Content::Remove(NodeId(3))),
-        about(NodeId(4), 1, Content::Admit(NodeId(3))),
-        about(NodeId(5), 1, Content::Remove(NodeId(4))),
+        single(dot(TWO, 1), Content::Remove(NodeId(3))),
+        single(dot(NodeId(4), 1), Content::Admit(NodeId(3))),
+        single(dot(NodeId(5), 1), Content::Remove(NodeId(4))),
     ];
     let mut ends = vec![];
     for order in [[0, 1, 2], [0, 2, 1], [1, 0, 2], [1, 2, 0], [2, 0, 1], [2, 1, 0]] {
         let mut rig = Rig::new(|config| config.founders = [1, 2, 3, 4].map(NodeId).to_vec());
         for at in order {
-            rig.hear(Message::Data { entries: vec![changes[at].clone().into()] });
+            rig.receive(changes[at].clone());
         }
         ends.push(rig.node.members().clone());
     }
@@ -384,20 +402,15 @@ fn foreign_and_contradictory_journals_are_rejected() {
     assert_eq!(unborn.err(), Some(RecoverError::Config(ConfigError::Unborn)));
 }
 
-#[test]
-fn a_new_message_changes_the_hash_of_the_state() {
-    let mut rig = Rig::new(|_| ());
-    let before = digest(&rig.node);
-    rig.hear(heard(1, &[], "first"));
-    assert_ne!(digest(&rig.node), before);
-}
-
-/// Receives the digest twice. The duplicate must not change the node's state.
+/// Receives the digest twice. Only the first must change the node's state.
 fn assert_duplicate_changes_nothing(rig: &mut Rig, delivered: &[(Origin, u64)]) {
+    let initial = harness::digest(&rig.node);
     rig.receive_digest(delivered);
-    let before = digest(&rig.node);
+    let before = harness::digest(&rig.node);
+    assert_ne!(before, initial, "the first digest has not changed the state");
+
     assert_eq!(rig.receive_digest(delivered), []);
-    assert_eq!(digest(&rig.node), before, "the duplicate has changed the state");
+    assert_eq!(harness::digest(&rig.node), before, "the duplicate has changed the state");
 }
 
 /// The messages of an impostor enter the send window in the order of their arrival.
@@ -405,9 +418,7 @@ fn assert_duplicate_changes_nothing(rig: &mut Rig, delivered: &[(Origin, u64)]) 
 pub(crate) fn a_duplicate_digest_acknowledges_nothing_more() {
     let mut rig = Rig::new(|_| ());
     for counter in [3, 1, 2] {
-        let payload = Content::Payload(Bytes::new());
-        let entry = Entry { dot: dot(ONE, counter), after: VClock::new(), payload };
-        rig.hear(Message::Data { entries: vec![entry.into()] });
+        rig.receive(single(dot(ONE, counter), Content::Payload(Bytes::new())));
     }
     assert_duplicate_changes_nothing(&mut rig, &[(origin(ONE), 2)]);
 }
@@ -423,7 +434,7 @@ fn a_duplicate_digest_does_not_change_the_next_request() {
         rig.feed(Input::Wake);
     }
 
-    rig.hear(heard(1, &[], "first"));
+    rig.receive(data(1, &[], "first"));
     assert_duplicate_changes_nothing(&mut rig, &delivered);
     assert_eq!(rig.node.counters().wants, 2);
 }
@@ -431,12 +442,12 @@ fn a_duplicate_digest_does_not_change_the_next_request() {
 #[test]
 pub(crate) fn a_command_before_the_first_wake_sees_the_stored_membership_changes() {
     let three = NodeId(3);
-    let config = Config { window_max: 1, ..Config::new(ONE, 1, vec![ONE, TWO]) };
+    let config = Config { window_max: 1, ..config() };
     let submit_after_restart = |stored: Command, command: Command| {
         let mut rig = Rig::recovered(config.clone(), Image::default());
         rig.feed(Input::Submit { tag: Tag(1), command: stored });
 
-        rig.node = Broadcast::recover(config.clone(), rig.image.clone(), 0, rig.now).expect("usable");
+        rig.restart(config.clone());
         rig.feed(Input::Submit { tag: Tag(2), command });
         rig.emitted.into_iter().find(|event| event.tag() == Some(Tag(2)))
     };
@@ -453,12 +464,11 @@ pub(crate) fn a_command_before_the_first_wake_sees_the_stored_membership_changes
 pub(crate) fn a_compaction_before_the_first_wake_must_include_the_stored_snapshot() {
     let mut rig = Rig::new(|_| ());
     rig.submit(say("one"));
-    rig.submit(Command::Compact { cut: VClock::from([(origin(ONE), 1)]), state: "one".into() });
+    rig.submit(compact(&[(origin(ONE), 1)]));
     let stored = rig.image.clone();
 
-    let config = Config::new(ONE, 1, vec![ONE, TWO]);
-    rig.node = Broadcast::recover(config, stored.clone(), 0, rig.now).expect("usable");
-    let events = rig.submit(Command::Compact { cut: VClock::new(), state: Bytes::new() });
+    rig.restart(config());
+    let events = rig.submit(compact(&[]));
 
     assert!(matches!(events[0], Event::Refused { refusal: Refusal::NotACut, .. }), "{events:?}");
     assert_eq!(rig.image, stored);
@@ -471,8 +481,7 @@ pub(crate) fn a_snapshot_from_before_the_first_wake_is_not_followed_by_its_own_m
     rig.submit(say("one"));
     rig.submit(say("two"));
 
-    let config = Config::new(ONE, 1, vec![ONE, TWO]);
-    rig.node = Broadcast::recover(config, rig.image.clone(), 0, rig.now).expect("usable");
+    rig.restart(config());
     let cut = VClock::from([(origin(ONE), 1)]);
     let events = rig.submit(Command::Compact { cut: cut.clone(), state: "one".into() });
 

@@ -131,6 +131,7 @@ pub(crate) fn at_rest(view: &View<'_, Group>) -> Result<(), String> {
 /// Whether an initial member has lost its disk, and a late digest of the other one agrees with it. If its first
 /// digests to the contacts are lost too, it catches up only after the next broadcast.
 fn is_misled(id: NodeId, machine: &Broadcast) -> bool {
-    let has_heard = id == FOUNDERS[1] && machine.birth_of(id) > 1 && machine.birth_of(FOUNDERS[0]) > 0;
-    has_heard && machine.members().iter().eq(FOUNDERS) && machine.stable() == machine.delivered()
+    let has_received_digest =
+        id == FOUNDERS[1] && machine.birth_of(id) > 1 && machine.birth_of(FOUNDERS[0]) > 0;
+    has_received_digest && machine.members().iter().eq(FOUNDERS) && machine.stable() == machine.delivered()
 }

@@ -6,9 +6,22 @@ use quorate_machine::Rng;
 use quorate_sim::depth;
 use quorate_vclock::{Causality, Dot, VClock};
 
+use crate::common::causality;
+
 /// All clocks of three actors with counters up to three.
 pub(crate) fn small() -> Vec<VClock<u8>> {
     (0..64_u64).map(|n| VClock::from([(0, n % 4), (1, n / 4 % 4), (2, n / 16)])).collect()
+}
+
+fn small_pairs() -> Vec<(VClock<u8>, VClock<u8>)> {
+    let with_each = |left: VClock<u8>| small().into_iter().map(move |right| (left.clone(), right));
+    small().into_iter().flat_map(with_each).collect()
+}
+
+fn join(left: &VClock<u8>, right: &VClock<u8>) -> VClock<u8> {
+    let mut join = left.clone();
+    join.merge(right);
+    join
 }
 
 /// A clock as the mathematical object: a function that is zero almost everywhere.
@@ -20,27 +33,16 @@ pub(crate) fn at_most(left: &BTreeMap<u8, u64>, right: &BTreeMap<u8, u64>) -> bo
     left.iter().all(|(actor, counter)| right.get(actor).is_some_and(|held| counter <= held))
 }
 
-fn relation(left: &BTreeMap<u8, u64>, right: &BTreeMap<u8, u64>) -> Causality {
-    match (at_most(left, right), at_most(right, left)) {
-        (true, true) => Causality::Equal,
-        (true, false) => Causality::Before,
-        (false, true) => Causality::After,
-        (false, false) => Causality::Concurrent,
-    }
-}
-
 /// For every pair of small clocks, `compare` agrees with a comparison of their entries.
 #[test]
 pub(crate) fn comparison_agrees_with_the_entrywise_order() {
-    let clocks = small();
-    for left in &clocks {
-        for right in &clocks {
-            let expected = relation(&function(left), &function(right));
-            let descends = matches!(expected, Causality::Equal | Causality::After);
-            assert_eq!(left.compare(right), expected, "{left} and {right}");
-            assert_eq!(left.descends(right), descends, "{left} and {right}");
-            assert_eq!(left.partial_cmp(right), expected.ordering(), "{left} and {right}");
-        }
+    for (left, right) in &small_pairs() {
+        let is_at_most = at_most(&function(left), &function(right));
+        let expected = causality(is_at_most, at_most(&function(right), &function(left)));
+        let descends = matches!(expected, Causality::Equal | Causality::After);
+        assert_eq!(left.compare(right), expected, "{left} and {right}");
+        assert_eq!(left.descends(right), descends, "{left} and {right}");
+        assert_eq!(left.partial_cmp(right), expected.ordering(), "{left} and {right}");
     }
 }
 
@@ -48,18 +50,11 @@ pub(crate) fn comparison_agrees_with_the_entrywise_order() {
 #[test]
 pub(crate) fn a_merge_is_the_least_upper_bound() {
     let clocks = small();
-    for left in &clocks {
-        for right in &clocks {
-            let mut join = left.clone();
-            join.merge(right);
-            for above in &clocks {
-                let bounds = above.descends(left) && above.descends(right);
-                assert_eq!(
-                    bounds,
-                    above.descends(&join),
-                    "{left} and {right} are merged to {join}, see {above}"
-                );
-            }
+    for (left, right) in &small_pairs() {
+        let join = join(left, right);
+        for above in &clocks {
+            let bounds = above.descends(left) && above.descends(right);
+            assert_eq!(bounds, above.descends(&join), "{left} and {right} give {join}, see {above}");
         }
     }
 }
@@ -68,11 +63,6 @@ pub(crate) fn a_merge_is_the_least_upper_bound() {
 #[test]
 fn small_clocks_are_a_distributive_lattice() {
     let clocks = small();
-    let join = |left: &VClock<u8>, right: &VClock<u8>| {
-        let mut join = left.clone();
-        join.merge(right);
-        join
-    };
     let meet = |left: &VClock<u8>, right: &VClock<u8>| {
         let mut meet = left.clone();
         meet.meet(right);
@@ -109,15 +99,12 @@ fn small_clocks_are_a_distributive_lattice() {
 /// `diff` agrees with the difference of the two clocks as functions.
 #[test]
 fn a_diff_has_exactly_the_events_that_the_other_clock_lacks() {
-    let clocks = small();
-    for left in &clocks {
-        for right in &clocks {
-            let lacking = |dot: &Dot<u8>| left.contains(dot) && !right.contains(dot);
-            let dots = (0..4).flat_map(|actor| (1..6).filter_map(move |counter| Dot::new(actor, counter)));
-            let expected: Vec<_> = dots.filter(lacking).collect();
-            let found: Vec<_> = left.diff(right).flat_map(|range| range.cloned().dots()).collect();
-            assert_eq!(found, expected, "{right} lacks {found:?} of {left}, not {expected:?}");
-        }
+    for (left, right) in &small_pairs() {
+        let lacking = |dot: &Dot<u8>| left.contains(dot) && !right.contains(dot);
+        let dots = (0..4).flat_map(|actor| (1..6).filter_map(move |counter| Dot::new(actor, counter)));
+        let expected: Vec<_> = dots.filter(lacking).collect();
+        let found: Vec<_> = left.diff(right).flat_map(|range| range.cloned().dots()).collect();
+        assert_eq!(found, expected, "{right} lacks {found:?} of {left}, not {expected:?}");
     }
 }
 
@@ -128,12 +115,7 @@ fn clock_order_equals_happened_before() {
     let mut found = BTreeMap::new();
     for seed in 0..40 {
         for (left, right) in Execution::random(seed, 5, 60).pairs() {
-            let expected = match (right.past.contains(&left.dot), left.past.contains(&right.dot)) {
-                (true, true) => Causality::Equal,
-                (true, false) => Causality::Before,
-                (false, true) => Causality::After,
-                (false, false) => Causality::Concurrent,
-            };
+            let expected = causality(right.past.contains(&left.dot), left.past.contains(&right.dot));
             let said = left.clock.compare(&right.clock);
             assert_eq!(said, expected, "seed {seed}: {} is {said} {}, not {expected}", left.dot, right.dot);
             *found.entry(expected.to_string()).or_insert(0) += 1;
@@ -165,9 +147,9 @@ impl Execution {
             let mut clock = own.map_or_else(VClock::new, |event| event.clock.clone());
             let mut past = own.map_or_else(BTreeSet::new, |event| event.past.clone());
             if rng.below(2) == 0 && !all.is_empty() {
-                let heard = &all[usize::try_from(rng.below(all.len() as u64)).unwrap_or(0)];
-                clock.merge(&heard.clock);
-                past.extend(&heard.past);
+                let received = &all[usize::try_from(rng.below(all.len() as u64)).unwrap_or(0)];
+                clock.merge(&received.clock);
+                past.extend(&received.past);
             }
             let dot = clock.increment(node).expect("far from the last counter");
             past.insert(dot);

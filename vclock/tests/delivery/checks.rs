@@ -43,7 +43,7 @@ impl Group {
     }
 
     /// Delivers a random message that is on its way; in one of ten cases it also stays and arrives again.
-    fn hear(&mut self, rng: &mut Rng) {
+    fn receive(&mut self, rng: &mut Rng) {
         if self.under_way.is_empty() {
             return;
         }
@@ -84,11 +84,11 @@ pub(crate) fn delivery_is_a_linear_extension() {
             let node = usize::try_from(rng.below(u64::from(nodes))).unwrap_or(0);
             group.send(node, payload);
             for _ in 0..rng.below(2 * u64::from(nodes)) {
-                group.hear(&mut rng);
+                group.receive(&mut rng);
             }
         }
         while !group.under_way.is_empty() {
-            group.hear(&mut rng);
+            group.receive(&mut rng);
         }
 
         group.assert_causal();
@@ -113,7 +113,7 @@ fn missing_lists_exactly_the_absent_dependencies() {
         for payload in 0..30 {
             let node = usize::try_from(rng.below(3)).unwrap_or(0);
             group.send(node, payload);
-            group.hear(&mut rng);
+            group.receive(&mut rng);
         }
 
         for buffer in &group.buffers {
@@ -169,11 +169,11 @@ pub(crate) fn the_stable_clock_is_the_minimum_of_all_rows() {
                     rows.entry(member).or_insert(seen);
                 }
                 _ => {
-                    let heard = matrix.observe(&member, &seen);
+                    let observed = matrix.observe(&member, &seen);
                     assert_eq!(
-                        heard.is_ok(),
+                        observed.is_ok(),
                         rows.contains_key(&member),
-                        "seed {seed}: {heard:?} of {member}"
+                        "seed {seed}: {observed:?} of {member}"
                     );
                     rows.entry(member).and_modify(|row| row.merge(&seen));
                 }

@@ -1,13 +1,12 @@
 //! Checks that causal contexts behave like sets of dots.
 
-use std::{
-    collections::BTreeSet,
-    hash::{DefaultHasher, Hash, Hasher},
-};
+use std::collections::BTreeSet;
 
 use quorate_machine::Rng;
 use quorate_sim::{depth, harness::shuffle};
-use quorate_vclock::{CausalContext, Causality, Dot, DotRange, VClock};
+use quorate_vclock::{CausalContext, Dot, DotRange, VClock};
+
+use crate::common::{causality, hash};
 
 type Context = CausalContext<u8>;
 /// A context as the mathematical object.
@@ -19,12 +18,6 @@ fn dots(set: &Dots) -> impl Iterator<Item = Dot<u8>> {
 
 fn pairs<'a>(ranges: impl Iterator<Item = DotRange<&'a u8>>) -> Vec<(u8, u64)> {
     ranges.flat_map(|range| range.cloned().dots()).map(|dot| (dot.actor, dot.counter.get())).collect()
-}
-
-fn hash(context: &Context) -> u64 {
-    let mut hasher = DefaultHasher::new();
-    context.hash(&mut hasher);
-    hasher.finish()
 }
 
 /// The dots of a set as ranges of maximal length.
@@ -45,15 +38,6 @@ fn missing(set: &Dots) -> Vec<(u8, u64)> {
     let actors: BTreeSet<u8> = set.iter().map(|(actor, _)| *actor).collect();
     let latest = actors.iter().filter_map(|actor| set.range((*actor, 0)..=(*actor, u64::MAX)).next_back());
     latest.copied().flat_map(below).filter(|dot| !set.contains(dot)).collect()
-}
-
-fn relation(left: &Dots, right: &Dots) -> Causality {
-    match (left.is_subset(right), right.is_subset(left)) {
-        (true, true) => Causality::Equal,
-        (true, false) => Causality::Before,
-        (false, true) => Causality::After,
-        (false, false) => Causality::Concurrent,
-    }
 }
 
 /// The context has exactly the dots of the set, in canonical form.
@@ -77,7 +61,10 @@ fn assert_denotes(context: &Context, set: &Dots) {
 /// All operations on two contexts agree with those on the sets.
 fn pair((left, left_dots): (&Context, &Dots), (right, right_dots): (&Context, &Dots)) {
     println!("{left} and {right}");
-    assert_eq!(left.compare(right), relation(left_dots, right_dots));
+    assert_eq!(
+        left.compare(right),
+        causality(left_dots.is_subset(right_dots), right_dots.is_subset(left_dots))
+    );
     assert_eq!(left.descends(right), right_dots.is_subset(left_dots));
     assert_eq!(pairs(left.diff(right)), Vec::from_iter(left_dots - right_dots));
 

@@ -9,15 +9,11 @@ fn put(key: &mut Key, context: &VClock<&'static str>, at: &'static str, value: &
     key.update(context, at, value).expect("nothing has been forgotten").to_string()
 }
 
-fn clock<const N: usize>(entries: [(&'static str, u64); N]) -> VClock<&'static str> {
-    VClock::from(entries)
-}
-
 /// A key after these writes. Each consists of the count of `a` in the client's context, and the value.
 fn written<const N: usize>(writes: [(u64, &'static str); N]) -> Key {
     let mut key = Key::new();
     for (seen, value) in writes {
-        put(&mut key, &clock([("a", seen)]), "a", value);
+        put(&mut key, &VClock::from([("a", seen)]), "a", value);
     }
     key
 }
@@ -34,12 +30,12 @@ fn synced(left: &Key, right: &Key) -> Key {
 #[test]
 fn an_unread_value_becomes_a_sibling() {
     let mut key = Key::new();
-    assert_eq!(put(&mut key, &clock([]), "a", "v1"), "a:1");
-    assert_eq!(put(&mut key, &clock([]), "a", "v2"), "a:2");
+    assert_eq!(put(&mut key, &VClock::new(), "a", "v1"), "a:1");
+    assert_eq!(put(&mut key, &VClock::new(), "a", "v2"), "a:2");
     assert_eq!(key.to_string(), "{a:2(v1, v2)}");
-    assert_eq!(put(&mut key, &clock([("a", 1)]), "a", "v3"), "a:3");
+    assert_eq!(put(&mut key, &VClock::from([("a", 1)]), "a", "v3"), "a:3");
     assert_eq!(key.to_string(), "{a:3(v2, v3)}");
-    assert_eq!(key.context(), clock([("a", 3)]));
+    assert_eq!(key.context(), VClock::from([("a", 3)]));
     let dots: Vec<_> = key.iter().map(|(dot, value)| (dot.to_string(), *value)).collect();
     assert_eq!(dots, [("a:2".to_owned(), "v2"), ("a:3".to_owned(), "v3")]);
 }
@@ -56,7 +52,7 @@ fn a_write_with_the_full_context_overwrites_all() {
 fn a_context_may_know_more_than_the_replica() {
     let mut key = written([(0, "v1")]);
     // The client has read a write at `b` that `a` does not have yet.
-    put(&mut key, &clock([("a", 1), ("b", 4)]), "a", "v2");
+    put(&mut key, &VClock::from([("a", 1), ("b", 4)]), "a", "v2");
     assert_eq!(key.to_string(), "{a:2(v2), b:4}");
 }
 
@@ -93,18 +89,18 @@ fn syncing_keeps_values_that_one_side_has_not_seen() {
 fn syncing_drops_values_that_either_side_has_discarded() {
     let older = written([(0, "v1"), (0, "v2"), (0, "v3")]);
     let mut newer = older.clone();
-    put(&mut newer, &clock([("a", 2)]), "a", "v4");
+    put(&mut newer, &VClock::from([("a", 2)]), "a", "v4");
     assert_eq!(newer.to_string(), "{a:4(v3, v4)}");
     assert_eq!(synced(&older, &newer).to_string(), "{a:4(v3, v4)}");
     let mut cut = older.clone();
-    cut.discard(&clock([("a", 3)]));
+    cut.discard(&VClock::from([("a", 3)]));
     assert_eq!(synced(&cut, &newer).to_string(), "{a:4(v4)}");
 }
 
 #[test]
 fn the_last_writer_is_the_same_everywhere() {
     let mut key = written([(0, "5 o'clock"), (0, "7 o'clock")]);
-    put(&mut key, &clock([]), "b", "6 o'clock");
+    put(&mut key, &VClock::new(), "b", "6 o'clock");
     let last = key.last_by(Ord::cmp).map(|(dot, value)| (dot.to_string(), *value));
     assert_eq!(last, Some(("a:2".to_owned(), "7 o'clock")));
     let tied = key.last_by(|left, right| left.len().cmp(&right.len())).map(|(dot, _)| dot.to_string());
@@ -125,7 +121,7 @@ fn resolving_is_a_write() {
 #[test]
 fn values_can_be_counted_and_changed() {
     let mut key = written([(0, "x"), (0, "y")]);
-    put(&mut key, &clock([]), "b", "z");
+    put(&mut key, &VClock::new(), "b", "z");
     assert_eq!((key.len(), key.is_empty()), (3, false));
     assert_eq!(key.values().collect::<Vec<_>>(), [&"x", &"y", &"z"]);
     let lengths = key.clone().map(str::len);
@@ -139,9 +135,9 @@ fn two_writes_of_one_server_with_one_context_are_both_kept() {
     // If writes are tagged with a version vector per server, one of them is lost. Which one depends on the
     // order of merging.
     let mut at_server = Key::new();
-    put(&mut at_server, &clock([]), "s", "x");
+    put(&mut at_server, &VClock::new(), "s", "x");
     let earlier = at_server.clone();
-    put(&mut at_server, &clock([]), "s", "y");
+    put(&mut at_server, &VClock::new(), "s", "y");
     let both = synced(&earlier, &at_server);
     assert_eq!(both.to_string(), "{s:2(x, y)}");
 }
@@ -149,12 +145,12 @@ fn two_writes_of_one_server_with_one_context_are_both_kept() {
 #[test]
 fn a_rejected_write_comes_back() {
     let mut key = Key::new();
-    key.discard(&clock([("a", u64::MAX)]));
+    key.discard(&VClock::from([("a", u64::MAX)]));
     let before = key.clone();
-    let refused = key.update(&clock([]), "a", "v").unwrap_err();
+    let refused = key.update(&VClock::new(), "a", "v").unwrap_err();
     assert_eq!(refused, UpdateError::Overflow { value: "v" });
     assert_eq!(refused.into_value(), "v");
-    let refused = key.update(&clock([("b", 3)]), "b", "v").unwrap_err();
+    let refused = key.update(&VClock::from([("b", 3)]), "b", "v").unwrap_err();
     assert_eq!(refused, UpdateError::Amnesia { value: "v", held: 0, named: 3 });
     assert_eq!(key, before);
 }
@@ -190,10 +186,7 @@ fn a_late_tombstone_does_not_bury_a_new_write() {
     // Under the old name, the new write gets a dot that the tombstone has seen.
     let mut forgetful = Siblings::new();
     forgetful.update(&VClock::new(), ("a", 0), Some(6)).unwrap();
-    assert!(
-        forgetful.remembers(&("a", 0), &fallback.context()).is_err(),
-        "and this can be told before the sync"
-    );
+    assert!(forgetful.remembers(&("a", 0), &fallback.context()).is_err(), "it shows before the sync");
     forgetful.sync(&fallback);
     assert!(forgetful.values().all(Option::is_none), "{forgetful:?}");
 }

@@ -4,7 +4,9 @@ use std::collections::BTreeMap;
 
 use quorate_machine::Rng;
 use quorate_sim::depth;
-use quorate_vclock::{Causality, Dot, Siblings, UpdateError, VClock};
+use quorate_vclock::{Dot, Siblings, UpdateError, VClock};
+
+use crate::common::causality;
 
 type Replica = u8;
 type Ours = Siblings<Replica, u64>;
@@ -122,12 +124,7 @@ impl Key {
         assert_eq!(ours.is_empty(), oracle.live.is_empty());
 
         for (other, theirs) in self.ours.iter().zip(&self.oracle) {
-            let expected = match (oracle.at_most(theirs), theirs.at_most(oracle)) {
-                (true, true) => Causality::Equal,
-                (true, false) => Causality::Before,
-                (false, true) => Causality::After,
-                (false, false) => Causality::Concurrent,
-            };
+            let expected = causality(oracle.at_most(theirs), theirs.at_most(oracle));
             assert_eq!(ours.compare(other), expected, "{ours} and {other}");
             assert_eq!(ours.descends(other), theirs.at_most(oracle), "{ours} and {other}");
         }

@@ -150,19 +150,19 @@ pub(crate) fn inferred_messages_explain_the_clocks_without_redundancy() {
             causes[*to].push(*from);
         }
 
-        let told = pasts(&causes);
+        let inferred = pasts(&causes);
         let happened = pasts(&made.causes);
-        assert_eq!(told, happened, "{:?} are told by {:?}", found, written(&execution));
+        assert_eq!(inferred, happened, "{:?} were inferred from {:?}", found, written(&execution));
 
         for Message { from, to } in &found {
             let without: BTreeSet<usize> = causes[*to]
                 .iter()
                 .filter(|cause| *cause != from)
-                .flat_map(|cause| told[*cause].iter().chain([cause]))
+                .flat_map(|cause| inferred[*cause].iter().chain([cause]))
                 .copied()
                 .collect();
-            assert!(!without.contains(from), "{from} to {to} need not be told: {}", written(&execution));
-            assert!(!alone[*to].contains(from), "{from} to {to} need not be told: {}", written(&execution));
+            assert!(!without.contains(from), "{from} to {to} is redundant: {}", written(&execution));
+            assert!(!alone[*to].contains(from), "{from} to {to} is redundant: {}", written(&execution));
         }
 
         deeper(&execution, &happened);

@@ -11,7 +11,7 @@ fn one(text: &str) -> Execution {
     log.executions.into_iter().next().unwrap()
 }
 
-fn told(execution: &Execution) -> Vec<(usize, String)> {
+fn listed(execution: &Execution) -> Vec<(usize, String)> {
     execution.events.iter().map(|event| (event.line, event.to_string())).collect()
 }
 
@@ -23,7 +23,7 @@ fn events(lines: &[(usize, &str)]) -> Vec<(usize, String)> {
 fn spaces_empty_lines_and_zeros_are_ignored() {
     let log = "\n\nstarts\nmain {\"main\" : 1 , \"other\":0}  \n\n\nsays hello \nmain {\"main\":2}\r\n";
     let execution = one(log);
-    assert_eq!(told(&execution), events(&[(4, "main:1 starts"), (8, "main:2 says hello")]));
+    assert_eq!(listed(&execution), events(&[(4, "main:1 starts"), (8, "main:2 says hello")]));
     assert_eq!(execution.events[0].clock.len(), 1);
     assert_eq!(execution.check(), []);
 }
@@ -32,13 +32,13 @@ fn spaces_empty_lines_and_zeros_are_ignored() {
 fn a_text_may_have_several_lines_or_none() {
     let execution = one("panics\n  at a.rs:1\n\n  at b.rs:2\na {\"a\":1}\na {\"a\":2}\n\na {\"a\":3}\n");
     let expected = [(5, "a:1 panics\n  at a.rs:1\n\n  at b.rs:2"), (6, "a:2 "), (8, "a:3 ")];
-    assert_eq!(told(&execution), events(&expected));
+    assert_eq!(listed(&execution), events(&expected));
 }
 
 #[test]
 fn a_text_that_looks_like_a_clock_is_text_where_text_stands() {
     let execution = one("put {\"x\": 1}\na {\"a\":1}\nget {\"x\nb {\"b\":1}\n");
-    assert_eq!(told(&execution), events(&[(2, "a:1 put {\"x\": 1}"), (4, "b:1 get {\"x")]));
+    assert_eq!(listed(&execution), events(&[(2, "a:1 put {\"x\": 1}"), (4, "b:1 get {\"x")]));
 
     for text in ["a group (?<event>.*)", "a group (?<clock>.*)", "a title\n=== x ==="] {
         assert_eq!(one(&format!("{text}\na {{\"a\":1}}\n")).events[0].text, text);
@@ -49,15 +49,15 @@ fn a_text_that_looks_like_a_clock_is_text_where_text_stands() {
 fn clocks_may_stand_first() {
     let log = "\u{feff}a {\"a\":1}\nInitialization Complete\na {\"a\":2}\nSending\n\nb {\"b\":1, \"a\":2}\nput {\"x\": 1}\n";
     let expected = [(1, "a:1 Initialization Complete"), (3, "a:2 Sending"), (6, "b:1 put {\"x\": 1}")];
-    assert_eq!(told(&one(log)), events(&expected));
+    assert_eq!(listed(&one(log)), events(&expected));
 }
 
 #[test]
 fn a_header_determines_the_layout_and_the_delimiter() {
     let text_first = "(?<event>.*)\\n(?<host>\\S*) (?<clock>{.*})\n\n=== x ===\na {\"a\":1}\n";
-    assert_eq!(told(&one(text_first)), events(&[(4, "a:1 === x ===")]), "it says that it has no delimiter");
+    assert_eq!(listed(&one(text_first)), events(&[(4, "a:1 === x ===")]), "it says that it has no delimiter");
     let clock_first = "(?<host>\\w+) (?<clock>\\{.*\\})\\n(?<event>.*)\n\na {\"a\":1}\na {\"a\":2}\ntext\n";
-    assert_eq!(told(&one(clock_first)), events(&[(3, "a:1 "), (4, "a:2 text")]));
+    assert_eq!(listed(&one(clock_first)), events(&[(3, "a:1 "), (4, "a:2 text")]));
     let delimited = "(?<event>.*)\\n(?<host>\\S*) (?<clock>{.*})\n^--(?<trace>.*)--$\n-- x --\nt\na {\"a\":1}\n--y--\nt\na {\"a\":1}\n";
     let labels: Vec<String> =
         delimited.parse::<Log>().unwrap().executions.into_iter().map(|execution| execution.label).collect();
@@ -68,7 +68,10 @@ fn a_header_determines_the_layout_and_the_delimiter() {
 
 #[test]
 fn events_may_have_one_line_and_a_time() {
-    let expected = ["alice:1 asks bob", "bob:1 hears {\"alice\"}"];
+    let brace_in_a_name = r#"a {"a":1, "}\"}":2} the text"#;
+    assert_eq!(listed(&one(brace_in_a_name)), events(&[(1, "a:1 the text")]));
+
+    let expected = ["alice:1 asks bob", "bob:1 answers {\"alice\"}"];
     let first = "(?<host>\\S*) (?<clock>{.*}) (?<event>.*)\n\n";
     let last = "(?<event>.*) (?<host>\\S*) (?<clock>{.*})\n\n";
     let time = "(?<timestamp>\\d+) ";
@@ -78,33 +81,28 @@ fn events_may_have_one_line_and_a_time() {
     let alice = "alice {\"alice\":1}";
     let bob = "bob {\"alice\":1, \"bob\":1}";
     let asks = "asks bob";
-    let hears = "hears {\"alice\"}";
+    let answers = "answers {\"alice\"}";
     for (header, log) in [
-        (first.to_owned(), format!("{alice} {asks}\n{bob} {hears}\n")),
-        (last.to_owned(), format!("{asks} {alice}\n\n{hears} {bob}\n")),
-        (format!("{time}{first}"), format!("17 {alice} {asks}\n18 {bob} {hears}\n")),
-        (format!("{time}{two}"), format!("17 {alice}\n{asks}\n18 {bob}\n{hears}\n")),
+        (first.to_owned(), format!("{alice} {asks}\n{bob} {answers}\n")),
+        (last.to_owned(), format!("{asks} {alice}\n\n{answers} {bob}\n")),
+        (format!("{time}{first}"), format!("17 {alice} {asks}\n18 {bob} {answers}\n")),
+        (format!("{time}{two}"), format!("17 {alice}\n{asks}\n18 {bob}\n{answers}\n")),
     ] {
         for text in [format!("{header}{log}"), log] {
             let events = one(&text).events;
             assert_eq!(events.iter().map(ToString::to_string).collect::<Vec<_>>(), expected, "{text}");
         }
     }
-    // Here, only the header tells the time from the text.
-    let two_lines = |time| format!("{time} {asks}\n{alice}\n{time} {hears}\n{bob}\n");
+    // Here, only the header distinguishes the time from the text.
+    let two_lines = |time| format!("{time} {asks}\n{alice}\n{time} {answers}\n{bob}\n");
     for text in [
         format!("{time}{text_first}{}", two_lines("17")),
         format!("{date}{text_first}{}", two_lines("01-02 10:00")),
-        format!("{time}{last}17 {asks} {alice}\n18 {hears} {bob}\n"),
+        format!("{time}{last}17 {asks} {alice}\n18 {answers} {bob}\n"),
     ] {
         let events = one(&text).events;
         assert_eq!(events.iter().map(ToString::to_string).collect::<Vec<_>>(), expected, "{text}");
     }
-}
-
-#[test]
-fn a_brace_in_a_name_does_not_end_the_clock() {
-    assert_eq!(told(&one(r#"a {"a":1, "}\"}":2} the text"#)), events(&[(1, "a:1 the text")]));
 }
 
 #[test]
@@ -184,10 +182,9 @@ fn violations_are_reported_with_their_line() {
 
 #[test]
 fn violations_count_the_events_that_a_clock_includes() {
-    let rule = |last: &str| {
-        let log = format!("\na {{\"a\":1}}\n\na {{\"a\":2}}\n\nb {{\"b\":1, \"a\":2}}\n\n{last}\n");
-        one(&log).check().remove(0).rule
-    };
+    let valid = "\na {\"a\":1}\n\na {\"a\":2}\n\nb {\"b\":1, \"a\":2}\n";
+    let rule = |last: &str| one(&format!("{valid}\n{last}\n")).check().remove(0).rule;
+
     assert!(matches!(rule(r#"b {"b":2, "a":3}"#), Rule::Unmade { known: 3, made: 2, .. }));
     assert!(matches!(rule(r#"b {"b":2, "a":1}"#), Rule::Forgotten { known: 1, knew: 2, .. }));
     assert!(matches!(rule(r#"c {"c":1, "b":1, "a":1}"#), Rule::NotMerged { known: 1, knew: 2, .. }));
@@ -212,11 +209,8 @@ fn a_log_that_could_not_be_parsed_is_not_written() {
         let expected = Event { text: format!("{space}{text}"), ..read.events[0].clone() };
         assert_eq!(one(&log).events, [expected]);
     }
-}
 
-#[test]
-fn a_text_that_has_a_clock_but_no_host_is_written_unchanged() {
     let mut log = String::new();
     write_event(&mut log, &"n1", &VClock::from([("n1", 1)]), " {}").unwrap();
-    assert_eq!(one(&log).events[0].text, " {}");
+    assert_eq!(one(&log).events[0].text, " {}", "a clock without a host is written unchanged");
 }

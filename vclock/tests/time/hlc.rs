@@ -1,8 +1,8 @@
-use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
-
 use quorate_machine::Rng;
 use quorate_sim::depth;
 use quorate_vclock::{Hlc, HlcError, HlcStamp, PackError};
+
+use crate::common::hash;
 
 /// One clock is ten ticks ahead, and its message goes round. With the naive rule each round would increase
 /// the lead. Here the counter increases until the physical clocks catch up (Kulkarni et al. 2014, figures 4
@@ -101,16 +101,16 @@ fn a_clock_restored_ahead_of_the_physical_one_waits_where_it_must() {
 
 #[test]
 fn clocks_differ_by_their_stamp_drift_and_bound_but_not_by_a_rejected_stamp() {
-    let hash = |clock: &Hlc| BuildHasherDefault::<DefaultHasher>::new().hash_one(clock);
     let clock = Hlc::restore(10, 5);
     let mut same = clock.clone();
     assert!(same.receive(10, HlcStamp::new(12, 0)).is_err());
     assert_eq!((&same, hash(&same)), (&clock, hash(&clock)));
 
-    same.persisted(20);
-    for other in [Hlc::restore(11, 5), Hlc::restore(10, 6), same] {
-        assert_ne!(other, clock);
-        assert_ne!(hash(&other), hash(&clock));
+    let mut raised = same;
+    raised.persisted(20);
+    for (name, other) in [("stamp", Hlc::restore(11, 5)), ("drift", Hlc::restore(10, 6)), ("bound", raised)] {
+        assert_ne!(other, clock, "another {name}");
+        assert_ne!(hash(&other), hash(&clock), "another {name}");
     }
 }
 
@@ -154,12 +154,9 @@ fn a_stamp_that_does_not_fit_is_not_packed() {
 }
 
 #[test]
-fn a_stamp_is_sixteen_bytes() {
+fn a_stamp_has_sixteen_bytes_in_memory_and_twelve_in_big_endian() {
     assert_eq!(size_of::<HlcStamp>(), 16);
-}
 
-#[test]
-fn the_bytes_of_a_stamp_are_its_wall_time_and_its_counter_in_big_endian() {
     let bytes = [0, 0, 0, 0, 0, 0, 1, 2, 0, 0, 3, 4];
     assert_eq!(HlcStamp::new(0x102, 0x304).to_be_bytes(), bytes);
     assert_eq!(HlcStamp::from_be_bytes(bytes), HlcStamp::new(0x102, 0x304));

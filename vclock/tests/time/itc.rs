@@ -34,7 +34,7 @@ fn the_papers_run_gives_its_stamps() -> Result<(), Box<dyn Error>> {
     let b = b.join(c)?;
     assert_eq!(a.to_string(), "(((1, 0), 0), (0, (1, 1, 0), 0))");
     assert_eq!(b.to_string(), "(((0, 1), 1), (1, 0, 1))");
-    assert_eq!(b.nodes(), 5 + 3);
+    assert_eq!(b.nodes(), 5 + 3, "those of the id and of the history");
     assert_eq!(a.compare(&b), Causality::Concurrent);
     let (b, c) = b.fork()?;
     assert_eq!(b.to_string(), "(((0, 1), 0), (1, 0, 1))");

@@ -56,12 +56,12 @@ impl Execution {
 
     fn add(&mut self, event: Event) {
         let previous = self.events.iter().rposition(|earlier| earlier.actor == event.actor);
-        let heard = match event.kind {
+        let received = match event.kind {
             Kind::Receive(sent) => Some(sent),
             Kind::Local | Kind::Send => None,
         };
         let mut past = vec![0; self.events.len() / 64 + 1];
-        for cause in [previous, heard].into_iter().flatten() {
+        for cause in [previous, received].into_iter().flatten() {
             past[cause / 64] |= 1 << (cause % 64);
             for (all, word) in past.iter_mut().zip(&self.past[cause]) {
                 *all |= word;

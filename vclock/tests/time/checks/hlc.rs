@@ -56,11 +56,11 @@ pub(crate) fn stamps_stay_near_the_physical_clock() {
         for (event, stamp) in stamps.iter().enumerate() {
             let past: Vec<usize> =
                 (0..event).filter(|earlier| execution.led_to(*earlier, event)).chain([event]).collect();
-            let heard = past.iter().map(|earlier| physical[*earlier]).max().unwrap_or(0);
+            let latest_seen = past.iter().map(|earlier| physical[*earlier]).max().unwrap_or(0);
             let beside = past.iter().filter(|earlier| stamps[**earlier].wall == stamp.wall).count() - 1;
             let ahead = stamp.wall.wrapping_sub(physical[event]);
             assert!(ahead <= 2 * EPSILON, "seed {seed}: {stamp} is {ahead} ahead");
-            assert_eq!(stamp.wall, heard, "seed {seed}");
+            assert_eq!(stamp.wall, latest_seen, "seed {seed}");
             assert!(u64::from(stamp.logical) <= super::count(beside), "seed {seed}: {stamp}");
         }
     }

@@ -2,12 +2,10 @@ mod model;
 
 use quorate_machine::Rng;
 use quorate_sim::depth;
-use quorate_vclock::{
-    Causality,
-    itc::{Limits, Stamp},
-};
+use quorate_vclock::itc::{Limits, Stamp};
 
 use super::execution::pick;
+use crate::common::causality;
 
 /// A bit set of up to 512 events.
 type Events = [u64; 8];
@@ -79,12 +77,7 @@ impl Actor {
 
     /// Two stamps compare like their sets of events.
     fn check_beside(&self, other: &Self) {
-        let expected = match (includes(&other.seen, &self.seen), includes(&self.seen, &other.seen)) {
-            (true, true) => Causality::Equal,
-            (true, false) => Causality::Before,
-            (false, true) => Causality::After,
-            (false, false) => Causality::Concurrent,
-        };
+        let expected = causality(includes(&other.seen, &self.seen), includes(&self.seen, &other.seen));
         assert_eq!(self.stamp.compare(&other.stamp), expected, "{} and {}", self.stamp, other.stamp);
         let descends = other.model.history.at_most(&self.model.history);
         assert_eq!(self.stamp.descends(&other.stamp), descends, "{} and {}", self.stamp, other.stamp);
