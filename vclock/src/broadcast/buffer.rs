@@ -6,7 +6,7 @@ use super::entry::{Entry, Origin, entry_bytes};
 use crate::{CausalBuffer, CausalMessage, Dot, Received, VClock};
 
 /// Which stored messages are delivered, and which wait for their causes.
-#[derive(Clone)]
+#[derive(Clone, Debug)]
 pub(super) struct DeliveryBuffer {
     /// The payload of each message is its size in bytes.
     causal: CausalBuffer<Origin, usize>,

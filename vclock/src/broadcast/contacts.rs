@@ -5,8 +5,6 @@
 //! messages may remove the contact.
 
 use alloc::collections::BTreeMap;
-use core::fmt::DebugStruct;
-
 use quorate_machine::{NodeId, OutboxOf};
 
 use super::{entry::Origin, message::Message, state::Broadcast};
@@ -16,7 +14,7 @@ use crate::VClock;
 const ANNOUNCE_TICKS: u32 = 10;
 
 /// What a node knows of its contacts, and what it still does for them.
-#[derive(Clone, Hash)]
+#[derive(Clone, Debug, Hash)]
 pub(super) struct Contacts {
     /// The last digest of each contact that is ahead of this node, and has no row in the matrix.
     clocks: BTreeMap<NodeId, VClock<Origin>>,
@@ -37,12 +35,6 @@ impl Contacts {
 
     pub(super) fn is_retaining(&self) -> bool {
         self.is_retaining
-    }
-
-    pub(super) fn debug_fields(&self, fields: &mut DebugStruct<'_, '_>) {
-        fields.field("contact_clocks", &self.clocks);
-        fields.field("announce_ticks", &self.announce_ticks);
-        fields.field("is_retaining", &self.is_retaining);
     }
 }
 

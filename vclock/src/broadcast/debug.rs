@@ -1,5 +1,5 @@
-//! `Debug` for the state machine, and for the types that carry payloads or batches. These can have megabytes, so
-//! only their start is printed. Clocks and members are printed in full.
+//! `Debug` for the types that carry payloads or batches. These can have megabytes, so only their start is
+//! printed. Clocks and members are printed in full.
 
 use alloc::sync::Arc;
 use core::fmt::{self, Debug, Formatter};
@@ -11,7 +11,6 @@ use super::{
     event::{Command, Event},
     message::Message,
     record::Record,
-    state::Broadcast,
 };
 
 const SHOWN_BYTES: usize = 32;
@@ -137,38 +136,5 @@ impl Debug for Event {
                 .finish(),
             Self::Impostor { seen } => f.debug_struct("Impostor").field("seen", seen).finish(),
         }
-    }
-}
-
-/// Prints one flat list of fields, whichever private type holds them.
-impl Debug for Broadcast {
-    fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
-        let mut fields = f.debug_struct("Broadcast");
-        fields.field("config", &self.config);
-        fields.field("clock", &self.clock);
-        fields.field("started", &self.started);
-        self.incarnation.debug_fields(&mut fields);
-        fields.field("members", &self.members);
-
-        self.store.debug_fields(&mut fields);
-        fields.field("waiting_bytes", &self.buffer.waiting_bytes());
-        self.writes.debug_fields(&mut fields);
-        fields.field("buffer", self.buffer.causal());
-        self.snapshots.debug_fields(&mut fields);
-
-        fields.field("matrix", &self.matrix);
-        fields.field("births", &self.births);
-        self.contacts.debug_fields(&mut fields);
-        fields.field("digests_sent", &self.digests_sent);
-
-        self.losses.debug_fields(&mut fields);
-        self.repairs.debug_fields(&mut fields);
-        self.requests.debug_fields(&mut fields);
-        self.flow_control.debug_fields(&mut fields);
-
-        self.timers.debug_fields(&mut fields);
-        fields.field("replay", &self.replay);
-        fields.field("counters", &self.counters);
-        fields.finish()
     }
 }

@@ -1,7 +1,5 @@
 //! This node's incarnation, which must never use a dot twice.
 
-use core::fmt::DebugStruct;
-
 use quorate_machine::OutboxOf;
 
 use super::{
@@ -13,7 +11,7 @@ use super::{
 use crate::{Dot, VClock};
 
 /// The origin of this node's messages, and the dots that it has used.
-#[derive(Clone, Hash)]
+#[derive(Clone, Debug, Hash)]
 pub(super) struct Incarnation {
     origin: Origin,
     /// Whether the record of this incarnation has been issued.
@@ -74,12 +72,5 @@ impl Incarnation {
         if self.is_recorded {
             record(Record::Birth(self.origin));
         }
-    }
-
-    pub(super) fn debug_fields(&self, fields: &mut DebugStruct<'_, '_>) {
-        fields.field("origin", &self.origin);
-        fields.field("is_origin_recorded", &self.is_recorded);
-        fields.field("has_impostor", &self.has_impostor);
-        fields.field("used", &self.used);
     }
 }

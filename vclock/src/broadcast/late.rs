@@ -5,8 +5,6 @@
 //! that is a duplicate long after its original. Those of probes and of the network usually follow closely.
 
 use alloc::collections::{BTreeMap, VecDeque};
-use core::fmt::DebugStruct;
-
 use quorate_machine::NodeId;
 
 use super::{entry::Origin, loss::IDLE_TICKS_MAX, state::Broadcast};
@@ -28,7 +26,7 @@ impl Repair {
 }
 
 /// The origins whose new messages all arrive while they are requested.
-#[derive(Clone, Default, Hash)]
+#[derive(Clone, Debug, Default, Hash)]
 pub(super) struct Repairs {
     by_origin: BTreeMap<Origin, Repair>,
 }
@@ -67,10 +65,6 @@ impl Repairs {
     fn is_late(&self, dot: Dot<Origin>) -> bool {
         let Some(repair) = self.by_origin.get(&dot.actor) else { return false };
         repair.delivered_long_ago().is_some_and(|delivered| dot.counter.get() <= delivered)
-    }
-
-    pub(super) fn debug_fields(&self, fields: &mut DebugStruct<'_, '_>) {
-        fields.field("repairs", &self.by_origin);
     }
 }
 

@@ -8,7 +8,6 @@
 
 use alloc::collections::BTreeMap;
 use core::{
-    fmt::DebugStruct,
     hash::{Hash, Hasher},
     num::NonZeroU64,
 };
@@ -43,7 +42,7 @@ struct ActiveLink {
 }
 
 /// Decides at each tick which missing messages count as lost.
-#[derive(Clone, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct LossDetector {
     /// The messages that any member was known to have at the last tick.
     announced: VClock<Origin>,
@@ -70,12 +69,6 @@ impl LossDetector {
 
     pub(super) fn digest_clocks(&self, mut hasher: &mut dyn Hasher) {
         (&self.announced, &self.overdue).hash(&mut hasher);
-    }
-
-    pub(super) fn debug_fields(&self, fields: &mut DebugStruct<'_, '_>) {
-        fields.field("announced", &self.announced);
-        fields.field("overdue", &self.overdue);
-        fields.field("active_links", &self.active_links);
     }
 }
 

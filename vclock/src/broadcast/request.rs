@@ -8,10 +8,7 @@
 //! duplicates make the node more careful.
 
 use alloc::{collections::BTreeMap, sync::Arc, vec::Vec};
-use core::{
-    fmt::DebugStruct,
-    hash::{Hash, Hasher},
-};
+use core::hash::{Hash, Hasher};
 
 use quorate_machine::{Aside, NodeId, OutboxOf};
 
@@ -76,7 +73,7 @@ impl Request {
 }
 
 /// The open requests, and what decides the next one.
-#[derive(Clone)]
+#[derive(Clone, Debug)]
 pub(super) struct Requests {
     open: BTreeMap<NodeId, Request>,
     /// The number of requests so far; it selects the next peer to ask.
@@ -133,12 +130,6 @@ impl Requests {
 
     pub(super) fn digest_next(&self, mut hasher: &mut dyn Hasher) {
         (self.turn, &self.caution).hash(&mut hasher);
-    }
-
-    pub(super) fn debug_fields(&self, fields: &mut DebugStruct<'_, '_>) {
-        fields.field("requests", &self.open);
-        fields.field("turn", &self.turn);
-        fields.field("caution", &self.caution);
     }
 }
 

@@ -1,8 +1,6 @@
 //! A node's snapshot, the one that is about to replace it, and how far they have replaced the messages.
 
 use alloc::{sync::Arc, vec::Vec};
-use core::fmt::DebugStruct;
-
 use quorate_machine::NodeId;
 
 use super::{
@@ -13,7 +11,7 @@ use super::{
 use crate::VClock;
 
 /// At most one snapshot is being written at a time, and no message is dropped unless the current one includes it.
-#[derive(Clone, Hash)]
+#[derive(Clone, Debug, Hash)]
 pub(super) struct Snapshots {
     /// The snapshot that is on disk.
     current: Option<Arc<Snapshot>>,
@@ -117,12 +115,5 @@ impl Snapshots {
         if !base.is_empty() {
             record(Record::Pruned(base));
         }
-    }
-
-    pub(super) fn debug_fields(&self, fields: &mut DebugStruct<'_, '_>) {
-        fields.field("snapshot", &self.current);
-        fields.field("compacted", &self.compacted);
-        fields.field("snapshot_issued", &self.issued);
-        fields.field("base", &self.base);
     }
 }

@@ -6,10 +6,7 @@ use alloc::{
     sync::Arc,
     vec::Vec,
 };
-use core::{
-    fmt::DebugStruct,
-    hash::{Hash, Hasher},
-};
+use core::hash::{Hash, Hasher};
 
 use super::entry::{Entry, Origin, bounds, entry_bytes};
 use crate::{Dot, DotRange, VClock};
@@ -17,7 +14,7 @@ use crate::{Dot, DotRange, VClock};
 pub(super) type Entries = BTreeMap<Dot<Origin>, Arc<Entry>>;
 
 /// The messages that a node holds, and their size.
-#[derive(Clone)]
+#[derive(Clone, Debug)]
 pub(super) struct Store {
     /// The messages that are on disk, delivered or not.
     stored: Entries,
@@ -128,13 +125,6 @@ impl Store {
             dot.hash(&mut hasher);
         }
         (&self.batched, self.bytes).hash(&mut hasher);
-    }
-
-    pub(super) fn debug_fields(&self, fields: &mut DebugStruct<'_, '_>) {
-        fields.field("store", &self.stored);
-        fields.field("pending", &self.pending);
-        fields.field("batched", &self.batched);
-        fields.field("store_bytes", &self.bytes);
     }
 }
 

@@ -1,14 +1,11 @@
 //! The times at which a node wants to be woken.
 
-use core::{
-    fmt::DebugStruct,
-    hash::{Hash, Hasher},
-};
+use core::hash::{Hash, Hasher};
 
 use quorate_machine::Time;
 
 /// When the next flush and the next tick are due. Scheduling one again never postpones it.
-#[derive(Clone)]
+#[derive(Clone, Debug)]
 pub(super) struct Timers {
     flush_at: Option<Time>,
     tick_at: Option<Time>,
@@ -51,11 +48,6 @@ impl Timers {
 
     pub(super) fn digest(&self, mut hasher: &mut dyn Hasher) {
         (self.flush_at.is_some(), self.tick_at.is_some()).hash(&mut hasher);
-    }
-
-    pub(super) fn debug_fields(&self, fields: &mut DebugStruct<'_, '_>) {
-        fields.field("flush_at", &self.flush_at);
-        fields.field("tick_at", &self.tick_at);
     }
 }
 
