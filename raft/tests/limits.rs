@@ -87,11 +87,10 @@ fn addresses_and_memberships_are_accepted_up_to_their_limits() {
     let with_address = |bytes| small_node().members().clone().add(IDS[0], vec![0; bytes]);
     assert_limit("an address", Members::ADDRESS_BYTES_MAX, |bytes| with_address(bytes).is_ok());
 
-    let change =
-        |bytes| small_node().change(Time::ZERO, Tag(1), with_address(bytes).expect("a short address"));
-    let Err((_, Refusal::TooLarge { bytes, .. })) = change(PAYLOAD_BYTES_MAX) else { panic!("it fits") };
-    let overhead = bytes - PAYLOAD_BYTES_MAX;
-    assert_limit("a membership", PAYLOAD_BYTES_MAX - overhead, |bytes| change(bytes).is_ok());
+    let overhead = 24 + 10 * IDS.len(); // as `Builder::max_message_bytes` documents it
+    assert_limit("a membership", PAYLOAD_BYTES_MAX - overhead, |bytes| {
+        small_node().change(Time::ZERO, Tag(1), with_address(bytes).expect("a short address")).is_ok()
+    });
 }
 
 #[test]
