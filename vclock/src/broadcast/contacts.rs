@@ -5,6 +5,7 @@
 //! messages may remove the contact.
 
 use alloc::collections::BTreeMap;
+
 use quorate_machine::{NodeId, OutboxOf};
 
 use super::{entry::Origin, message::Message, state::Broadcast};

@@ -5,6 +5,7 @@
 //! that is a duplicate long after its original. Those of probes and of the network usually follow closely.
 
 use alloc::collections::{BTreeMap, VecDeque};
+
 use quorate_machine::NodeId;
 
 use super::{entry::Origin, loss::IDLE_TICKS_MAX, state::Broadcast};

@@ -1,6 +1,7 @@
 //! A node's snapshot, the one that is about to replace it, and how far they have replaced the messages.
 
 use alloc::{sync::Arc, vec::Vec};
+
 use quorate_machine::NodeId;
 
 use super::{
