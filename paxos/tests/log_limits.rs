@@ -282,7 +282,7 @@ fn empty_entry_bytes() -> usize {
 
 #[test]
 fn settings_and_the_start_of_a_log_are_accepted_up_to_their_limits() {
-    // Both limits are private.
+    // `RecoverError::InvalidStart` documents both limits.
     const FIRST_INDEX_MAX: u64 = u64::MAX / 2;
     const FIRST_ROUND_MAX: u64 = 1 << 31;
 
