@@ -15,7 +15,7 @@ use super::handshake::{Introduction, Refusal};
 /// The peers whose connections are accepted, each with its newest one. The event loop changes them while
 /// connections are accepted.
 #[derive(Debug, Default)]
-pub(crate) struct Allowlist(Mutex<Entries>);
+pub(crate) struct PeerRegistry(Mutex<Entries>);
 
 #[derive(Debug, Default)]
 struct Entries {
@@ -41,27 +41,27 @@ struct PeerConnection {
     accepted: watch::Sender<()>,
 }
 
-impl Allowlist {
+impl PeerRegistry {
     /// Accepts connections of this peer from now on.
     pub(crate) fn allow(&self, peer: NodeId) {
-        let mut allowlist = self.lock();
-        allowlist.denied.remove(&peer);
-        allowlist.allow(peer);
+        let mut registry = self.lock();
+        registry.denied.remove(&peer);
+        registry.allow(peer);
     }
 
     /// Accepts connections of a peer that another one knows, unless the application has removed it.
     pub(crate) fn introduce(&self, peer: NodeId) {
-        let mut allowlist = self.lock();
-        if !allowlist.denied.contains(&peer) {
-            allowlist.allow(peer);
+        let mut registry = self.lock();
+        if !registry.denied.contains(&peer) {
+            registry.allow(peer);
         }
     }
 
     /// Rejects this peer from now on. Its connection closes, because the sender that it watches is dropped.
     pub(crate) fn deny(&self, peer: NodeId) {
-        let mut allowlist = self.lock();
-        allowlist.denied.insert(peer);
-        allowlist.allowed.remove(&peer);
+        let mut registry = self.lock();
+        registry.denied.insert(peer);
+        registry.allowed.remove(&peer);
     }
 
     /// Rejects the peers for which `stays` is false, until they are allowed or introduced again.
@@ -80,8 +80,8 @@ impl Allowlist {
         introduction: &Introduction,
         source: Option<IpAddr>,
     ) -> Result<watch::Receiver<u64>, Refusal> {
-        let mut allowlist = self.lock();
-        let state = allowlist.allowed.get_mut(&introduction.from()).ok_or(Refusal::Stranger)?;
+        let mut registry = self.lock();
+        let state = registry.allowed.get_mut(&introduction.from()).ok_or(Refusal::Stranger)?;
         // A node that may have to rejoin has no incarnation yet. It displaces no open connection.
         let is_undecided = introduction.incarnation() == 0 && state.connection.is_closed();
         if introduction.incarnation() < state.incarnation && !is_undecided {
@@ -105,8 +105,8 @@ impl Allowlist {
     /// Records that the peer was rejected for its incarnation, and returns whether that is new. It does not count
     /// while a later incarnation is connected: the attempt may date from before the peer's restart.
     pub(crate) fn mark_outdated(&self, peer: NodeId) -> bool {
-        let mut allowlist = self.lock();
-        let Some(state) = allowlist.allowed.get_mut(&peer) else { return false };
+        let mut registry = self.lock();
+        let Some(state) = registry.allowed.get_mut(&peer) else { return false };
         if state.is_outdated || !state.connection.is_closed() {
             return false;
         }
@@ -137,8 +137,8 @@ impl Allowlist {
 
     /// The peers that this node is not connected to.
     pub(crate) fn disconnected(&self) -> Vec<NodeId> {
-        let allowlist = self.lock();
-        allowlist.allowed.iter().filter(|(_, state)| !state.is_connected).map(|(peer, _)| *peer).collect()
+        let registry = self.lock();
+        registry.allowed.iter().filter(|(_, state)| !state.is_connected).map(|(peer, _)| *peer).collect()
     }
 
     pub(crate) fn has_peers(&self) -> bool {
@@ -152,9 +152,9 @@ impl Allowlist {
 
     /// The peers that this node is connected to, but that have no connection to it.
     pub(crate) fn one_way(&self) -> Vec<NodeId> {
-        let allowlist = self.lock();
+        let registry = self.lock();
         let peers =
-            allowlist.allowed.iter().filter(|(_, state)| state.is_connected && state.connection.is_closed());
+            registry.allowed.iter().filter(|(_, state)| state.is_connected && state.connection.is_closed());
         peers.map(|(peer, _)| *peer).collect()
     }
 
@@ -208,54 +208,54 @@ impl Entries {
 mod tests {
     use std::{future::ready, pin::pin};
 
-    use super::{Allowlist, Introduction, NodeId};
+    use super::{Introduction, NodeId, PeerRegistry};
     use crate::Identity;
 
     #[tokio::test]
     async fn a_peer_whose_system_is_unresponsive_is_reported_once() {
-        let allowlist = Allowlist::default();
+        let registry = PeerRegistry::default();
         let peer = NodeId(2);
-        allowlist.allow(peer);
-        allowlist.report_unresponsive(peer);
-        let mut until_unresponsive = pin!(allowlist.until_unresponsive(peer));
+        registry.allow(peer);
+        registry.report_unresponsive(peer);
+        let mut until_unresponsive = pin!(registry.until_unresponsive(peer));
         tokio::select! {
             biased;
             () = &mut until_unresponsive => panic!("that was before this connection"),
             () = ready(()) => {}
         }
-        allowlist.report_unresponsive(peer);
+        registry.report_unresponsive(peer);
         until_unresponsive.await;
     }
 
     #[test]
     fn a_peer_is_outdated_only_from_a_rejection_without_a_connection_until_its_next_one() {
-        let allowlist = Allowlist::default();
+        let registry = PeerRegistry::default();
         let peer = NodeId(2);
         let introduction = Introduction::new(&Identity { cluster: "test".into(), node: peer }, 3, NodeId(1));
-        allowlist.allow(peer);
+        registry.allow(peer);
 
-        let connection = allowlist.register(&introduction, None).unwrap();
-        assert!(!allowlist.mark_outdated(peer));
+        let connection = registry.register(&introduction, None).unwrap();
+        assert!(!registry.mark_outdated(peer));
         drop(connection);
 
-        assert!(allowlist.mark_outdated(peer));
-        assert!(!allowlist.mark_outdated(peer), "it would be logged again");
-        assert!(allowlist.is_outdated(peer));
+        assert!(registry.mark_outdated(peer));
+        assert!(!registry.mark_outdated(peer), "it would be logged again");
+        assert!(registry.is_outdated(peer));
 
-        allowlist.register(&introduction, None).unwrap();
-        assert!(!allowlist.is_outdated(peer));
+        registry.register(&introduction, None).unwrap();
+        assert!(!registry.is_outdated(peer));
     }
 
     #[test]
     fn a_removed_peer_is_accepted_again_only_if_it_is_allowed() {
-        let allowlist = Allowlist::default();
+        let registry = PeerRegistry::default();
         let peer = NodeId(2);
-        allowlist.introduce(peer);
-        assert!(allowlist.includes(peer));
-        allowlist.deny(peer);
-        allowlist.introduce(peer);
-        assert!(!allowlist.includes(peer));
-        allowlist.allow(peer);
-        assert!(allowlist.includes(peer));
+        registry.introduce(peer);
+        assert!(registry.includes(peer));
+        registry.deny(peer);
+        registry.introduce(peer);
+        assert!(!registry.includes(peer));
+        registry.allow(peer);
+        assert!(registry.includes(peer));
     }
 }
