@@ -95,9 +95,9 @@ impl Membership {
     }
 
     /// Starts a comparison with a node whose checksum differs. `is_quiet` says that its message had no updates.
-    pub(crate) fn on_checksum(&mut self, cx: &mut Context<'_>, from: NodeId, sum: u64, is_quiet: bool) {
+    pub(crate) fn on_checksum(&mut self, cx: &mut Context<'_>, from: NodeId, checksum: u64, is_quiet: bool) {
         let is_quiet = is_quiet && self.updates.is_empty();
-        if sum == self.table.sum() {
+        if checksum == self.table.checksum() {
             self.finish_joining(cx);
             self.stale.trust_table(cx.now);
             // Under load, the other node may just have missed the same update.
@@ -141,7 +141,7 @@ impl Membership {
     fn request_comparison(&mut self, cx: &mut Context<'_>, with: NodeId) {
         self.anti_entropy.compare_at = cx.now + cx.config.probe_every;
         cx.counters.comparisons += 1;
-        self.send_without_updates(cx, with, Body::Compare(self.table.sums().to_vec()));
+        self.send_without_updates(cx, with, Body::Compare(self.table.checksums().to_vec()));
     }
 
     /// Finishes joining, now that the table is complete. From here on, this process wins against a joining
@@ -158,13 +158,13 @@ impl Membership {
 impl Membership {
     /// Responds with the rows of all buckets that differ, as far as they fit. Live members come first, since
     /// an old group has far more departed ones.
-    pub(crate) fn on_compare(&self, cx: &mut Context<'_>, from: NodeId, sums: &[u64]) {
-        if sums.len() != BUCKETS {
+    pub(crate) fn on_compare(&self, cx: &mut Context<'_>, from: NodeId, checksums: &[u64]) {
+        if checksums.len() != BUCKETS {
             cx.counters.nonsense += 1;
             return;
         }
 
-        let differs = |bucket: usize| sums.get(bucket) != self.table.sums().get(bucket);
+        let differs = |bucket: usize| checksums.get(bucket) != self.table.checksums().get(bucket);
         // Large tables take several rounds, so each round starts at a random row.
         let begin = cx.random_index(self.table.len());
         let (live, mut gone): (Vec<&Row>, Vec<&Row>) = self
@@ -174,7 +174,7 @@ impl Membership {
             .partition(|row| row.status.is_live());
 
         // The requester lists no member of an empty bucket, but it keeps the addresses of the dead.
-        gone.retain(|row| row.status == Status::Down || sums[row.bucket()] != 0);
+        gone.retain(|row| row.status == Status::Down || checksums[row.bucket()] != 0);
         // The latest departures are the likeliest to be missed, but the others need their turn too.
         if begin % 2 == 0 {
             gone.sort_by_cached_key(|row| Reverse(self.departed.since(row.id)));
