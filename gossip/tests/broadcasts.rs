@@ -3,38 +3,39 @@
 use core::{ops::Range, time::Duration};
 use std::collections::BTreeSet;
 
-use quorate_gossip::{
-    Body, Builder, Command, Effect, Errand, Event, Gossip, Lab, Message, NodeId, Stepper, Time,
-};
+use quorate_gossip::{Body, Builder, Command, Errand, Event, Gossip, Lab, NodeId, Stepper};
 
-use super::embedding::{claim, count_messages, lab, lan, receive, start};
+use super::driver::{
+    Delegation, acknowledge, broadcast, count_messages, delegations_at, lab, lone_node, ms, receive_at,
+    start, up,
+};
 
 // These mirror private constants of the crate.
 /// How many of the newest members get a broadcast directly.
-const NEWEST: u64 = 64;
+pub(crate) const NEWEST: u64 = 64;
 /// How many recent members get it directly if it needs a confirmation, including the newest.
 const RECENT: u64 = 256;
 /// How many of those may come from another member's table.
 const FETCHED: u64 = RECENT - NEWEST;
 /// A member discards a broadcast if it has received one that is more than this far ahead.
-const WINDOW: u64 = 64;
+pub(crate) const WINDOW: u64 = 64;
 
 /// The ring is split into four ranges. Each of the newest members splits one and adds its own, and the sender splits one.
 const BURST_MAX: u64 = 4 + 2 * NEWEST + 1;
 /// How many members of [`node_that_must_confirm`] are not among the newest.
 const UNCONFIRMED: usize = 16;
 
-const fn ms(millis: u64) -> Duration {
-    Duration::from_millis(millis)
+fn start_in_turn(lab: &mut Lab<Gossip>, ids: impl Iterator<Item = u64>, interval: Duration) {
+    for id in ids {
+        start(lab, id);
+        lab.run(interval);
+    }
 }
 
 /// A group whose members all know each other, and have no updates left to gossip.
 fn settled_group(members: u64) -> Lab<Gossip> {
     let mut lab = lab(1, Builder::lan);
-    for id in 2..=members {
-        start(&mut lab, id);
-        lab.run(ms(1));
-    }
+    start_in_turn(&mut lab, 2..=members, ms(1));
     lab.run(ms(12_000));
     lab
 }
@@ -60,14 +61,10 @@ fn missed_by_broadcast(lab: &mut Lab<Gossip>, sender: u64) -> BTreeSet<NodeId> {
     }
 }
 
-/// A message of a broadcast: its receiver, and the range to which that must deliver it.
-type Delegation = (NodeId, Errand);
-
-/// A node that has just been told by gossip of the members with these ids.
+/// A node that has just learned by gossip of the members with these ids.
 fn node_after_mass_join(ids: Range<u64>) -> Stepper<Gossip> {
-    let mut node = Stepper::new(lan().start(1, Time::ZERO).expect("valid settings"));
-    let claims = ids.map(|id| claim(id, 0, "address")).collect();
-    receive(&mut node, claim(2, 0, "address"), Body::News, claims);
+    let mut node = lone_node(1);
+    receive_at(&mut node, 0, Body::News, ids.map(up).collect());
     node
 }
 
@@ -75,52 +72,31 @@ fn node_that_must_confirm() -> Stepper<Gossip> {
     node_after_mass_join(2..2 + NEWEST + UNCONFIRMED as u64)
 }
 
-fn take_burst(node: &mut Stepper<Gossip>, millis: u64) -> Vec<Delegation> {
-    let mut burst = Vec::new();
-    while let Some(effect) = node.poll(Time::ZERO + ms(millis)) {
-        let Effect::Send { to, message } = effect else { continue };
-        if let Body::Tell { errand, .. } = message.body {
-            burst.push((to, errand));
-        }
-    }
-    burst
-}
-
-fn first_burst(node: &mut Stepper<Gossip>, millis: u64) -> Vec<Delegation> {
-    node.submit(Time::ZERO + ms(millis), Command::Tell("hello".into()));
-    take_burst(node, millis)
-}
-
 /// Acknowledges a burst with a checksum that differs, and returns the next one.
-fn acknowledge(node: &mut Stepper<Gossip>, millis: u64, burst: &[Delegation]) -> Vec<Delegation> {
-    for &(from, errand) in burst {
-        let sender = claim(from.0, 0, "address");
-        let message = Message { sender, sum: 0, body: Body::Told(errand), claims: Vec::new() };
-        node.receive(Time::ZERO + ms(millis), from, message);
+fn next_burst(node: &mut Stepper<Gossip>, millis: u64, burst: &[Delegation]) -> Vec<Delegation> {
+    for delegation in burst {
+        acknowledge(node, millis, *delegation);
     }
-    take_burst(node, millis)
+    delegations_at(node, millis)
 }
 
 /// Completes a broadcast, and returns the members that got a range of their own.
 fn served_directly(node: &mut Stepper<Gossip>, millis: u64) -> BTreeSet<u64> {
     let mut served = BTreeSet::new();
-    let mut burst = first_burst(node, millis);
+    let mut burst = broadcast(node, millis);
     while !burst.is_empty() {
         assert!(burst.len() as u64 <= BURST_MAX, "a burst of {} messages", burst.len());
-        served.extend(burst.iter().filter(|(_, errand)| errand.first == errand.last).map(|(to, _)| to.0));
-        burst = acknowledge(node, millis, &burst);
+        served.extend(burst.iter().filter(|sent| sent.errand.first == sent.errand.last).map(|sent| sent.to));
+        burst = next_burst(node, millis, &burst);
     }
     served
 }
 
-/// A relay that has not heard of a member acknowledges for it all the same.
+/// A relay that does not know a member acknowledges for it all the same.
 #[test]
 pub(crate) fn an_old_member_reaches_a_hundred_that_have_just_joined() {
     let mut lab = settled_group(40);
-    for id in 41..=140 {
-        start(&mut lab, id);
-        lab.run(ms(1));
-    }
+    start_in_turn(&mut lab, 41..=140, ms(1));
     lab.run(ms(20));
     assert_eq!(missed_by_broadcast(&mut lab, 1), BTreeSet::new());
 }
@@ -134,10 +110,7 @@ pub(crate) fn a_crash_and_steady_broadcasts_do_not_defeat_the_confirmation() {
     const LAST: u64 = 2 + WINDOW;
 
     let mut lab = settled_group(15);
-    for id in 16..=MEMBERS {
-        start(&mut lab, id);
-        lab.run(ms(1));
-    }
+    start_in_turn(&mut lab, 16..=MEMBERS, ms(1));
     lab.run(ms(20));
     lab.crash(NodeId(MEMBERS));
     lab.take_events();
@@ -172,10 +145,7 @@ pub(crate) fn a_sender_that_has_just_joined_reaches_the_members_that_joined_befo
     // The relays learn of new members only slowly.
     lab.lose(|_, _, message| message.body == Body::News);
     for sender in (103..=112).step_by(3) {
-        for id in sender - 2..=sender {
-            start(&mut lab, id);
-            lab.run(ms(10));
-        }
+        start_in_turn(&mut lab, sender - 2..=sender, ms(10));
         assert_eq!(missed_by_broadcast(&mut lab, sender), BTreeSet::new(), "sender {sender}");
     }
 }
@@ -183,8 +153,8 @@ pub(crate) fn a_sender_that_has_just_joined_reaches_the_members_that_joined_befo
 #[test]
 pub(crate) fn a_large_table_displaces_no_member_that_is_known_to_be_new() {
     let mut node = node_after_mass_join(2..50);
-    let claims = (50..500).map(|id| claim(id, 0, "address")).collect();
-    receive(&mut node, claim(2, 0, "address"), Body::Compared { more: false }, claims);
+    let claims = (50..500).map(up).collect();
+    receive_at(&mut node, 0, Body::Compared { more: false }, claims);
     assert_eq!(served_directly(&mut node, 0), (2..50).chain(500 - FETCHED..500).collect());
 }
 
@@ -203,21 +173,21 @@ pub(crate) fn only_64_members_are_served_directly_after_two_probe_intervals() {
 #[test]
 pub(crate) fn a_late_acknowledgement_of_a_relay_confirms_no_member() {
     let mut node = node_that_must_confirm();
-    let first = first_burst(&mut node, 0);
-    let confirmation = acknowledge(&mut node, 0, &first);
+    let first = broadcast(&mut node, 0);
+    let confirmation = next_burst(&mut node, 0, &first);
     assert_eq!(confirmation.len(), UNCONFIRMED);
 
-    assert_eq!(acknowledge(&mut node, 0, &first), []);
-    assert_eq!(take_burst(&mut node, 600).len(), UNCONFIRMED, "all are retried");
+    assert_eq!(next_burst(&mut node, 0, &first), []);
+    assert_eq!(delegations_at(&mut node, 600).len(), UNCONFIRMED, "all are retried");
 }
 
 #[test]
 pub(crate) fn a_confirmation_is_retried_after_its_own_timeout() {
     let mut node = node_that_must_confirm();
-    let first = first_burst(&mut node, 0);
-    acknowledge(&mut node, 500, &first);
-    assert_eq!(take_burst(&mut node, 1_099), []);
-    assert_eq!(take_burst(&mut node, 1_100).len(), UNCONFIRMED);
+    let first = broadcast(&mut node, 0);
+    next_burst(&mut node, 500, &first);
+    assert_eq!(delegations_at(&mut node, 1_099), []);
+    assert_eq!(delegations_at(&mut node, 1_100).len(), UNCONFIRMED);
 }
 
 #[test]
@@ -238,10 +208,7 @@ pub(crate) fn a_sender_that_has_just_joined_a_quiet_group_needs_no_confirmation(
 #[test]
 fn a_sender_that_has_just_joined_a_small_group_needs_no_relay() {
     let mut lab = lab(1, Builder::lan);
-    for id in 2..=41 {
-        start(&mut lab, id);
-        lab.run(ms(100));
-    }
+    start_in_turn(&mut lab, 2..=41, ms(100));
 
     let relayed = count_messages(&mut lab, |from, message| {
         usize::from(from != NodeId(41) && matches!(message.body, Body::Tell { .. }))
@@ -278,6 +245,6 @@ pub(crate) fn a_late_broadcast_of_a_predecessor_causes_no_duplicate() {
     lab.lose(|_, _, _| false);
     lab.run(ms(10_000));
 
-    let told = (receiver, Event::Told { from: sender, message: "new".into() });
-    assert_eq!(lab.take_events().iter().filter(|event| **event == told).count(), 1);
+    let delivery = (receiver, Event::Told { from: sender, message: "new".into() });
+    assert_eq!(lab.take_events().iter().filter(|event| **event == delivery).count(), 1);
 }

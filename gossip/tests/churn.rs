@@ -1,11 +1,12 @@
 //! Groups with a history: reused addresses, departed members, removed keys and replaced processes.
 
-use quorate_gossip::{
-    Body, Claim, Command, Config, Effect, Input, Machine, Message, NodeId, Outbox, Refusal, Status, Tag,
-};
+use quorate_gossip::{Body, Command, Config, NodeId, Refusal, Tag};
 use quorate_sim::depth;
 
-use super::fleet::{Fleet, Process, SECOND};
+use super::{
+    driver::{SECOND, member_among, receive_from, sent_at},
+    fleet::{Fleet, Process},
+};
 
 /// Crashes the newest member, and starts one with another id at its address.
 fn reuse_an_address(fleet: &mut Fleet) -> Process {
@@ -45,25 +46,14 @@ pub(crate) fn a_late_response_from_a_reused_address_is_not_an_indirect_ack() {
 
 #[test]
 pub(crate) fn an_indirect_probe_of_a_reused_address_is_not_acknowledged() {
-    let fleet = Fleet::new(1, 4, |_| {});
-    let [relay, asker, target, other] = fleet.members[..] else { unreachable!("there are four") };
-    let acknowledges = |responder: Process| {
-        let mut gossip = fleet.gossip(relay).clone();
-        let mut receive = |from: Process, body| {
-            let node = NodeId(from.id);
-            let version = fleet.gossip(from).summary().version;
-            let address = from.address.to_string().into();
-            let sender = Claim { node, version, status: Status::Up, by: NodeId(0), keys: 0, address };
-            let message = Message { sender, sum: gossip.summary().sum, body, claims: Vec::new() };
-            let mut out = Outbox::new();
-            gossip.step(fleet.crowd.now(), Input::Receive { from: node, message }, &mut out);
-            out.drain().find_map(|effect| {
-                if let Effect::Send { message, .. } = effect { Some(message.body) } else { None }
-            })
-        };
-        let ping = receive(asker, Body::Relay { number: 7, target: NodeId(target.id) });
-        let Some(Body::Ping(number)) = ping else { unreachable!("{ping:?} is no ping") };
-        receive(responder, Body::Pong(number)) == Some(Body::Pong(7))
+    let [requester, target, other] = [2, 3, 4];
+    let acknowledges = |responder| {
+        let mut relay = member_among(3);
+        receive_from(&mut relay, 0, requester, Body::Relay { number: 7, target: NodeId(target) });
+        let Body::Ping(number) = sent_at(&mut relay, 0)[0].body else { panic!("it pings the target") };
+
+        receive_from(&mut relay, 0, responder, Body::Pong(number));
+        sent_at(&mut relay, 0).iter().any(|message| message.body == Body::Pong(7))
     };
     assert_eq!([target, other].map(acknowledges), [true, false]);
 }
@@ -253,18 +243,16 @@ fn zombie_yields(seed: u64, freeze: bool, overlap: u32) {
 #[test]
 pub(crate) fn a_frozen_process_yields_although_no_member_remembers_its_death() {
     for seed in 0..5 {
-        for overlap in [2, 60] {
-            zombie_yields(seed, true, overlap);
-        }
+        zombie_yields(seed, true, 2);
+        zombie_yields(seed, true, 60);
     }
 }
 
 #[test]
 pub(crate) fn an_isolated_process_yields_although_no_member_remembers_its_death() {
     for seed in 0..5 {
-        for overlap in [2, 60] {
-            zombie_yields(seed, false, overlap);
-        }
+        zombie_yields(seed, false, 2);
+        zombie_yields(seed, false, 60);
     }
 }
 

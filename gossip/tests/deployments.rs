@@ -116,11 +116,8 @@ impl History {
         self.fleet.crash(old);
         self.converge_within(40, "a replacement during a leave");
         for (_, _, event) in &self.fleet.crowd.around.changes {
-            assert!(
-                !matches!(event, Event::Gone { why: Why::Silent { .. }, .. }),
-                "seed {}: {event:?}",
-                self.seed
-            );
+            let is_verdict = matches!(event, Event::Gone { why: Why::Silent { .. }, .. });
+            assert!(!is_verdict, "seed {}: {event:?}", self.seed);
         }
     }
 

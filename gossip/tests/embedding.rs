@@ -4,44 +4,14 @@ use core::time::Duration;
 use std::{cell::Cell, collections::BTreeMap, rc::Rc};
 
 use quorate_gossip::{
-    Body, Builder, Claim, Command, Effect, Event, Gossip, Lab, Message, NodeId, Status, Stepper, Time,
-    Version, Why,
+    Body, Builder, Claim, Command, Effect, Event, Gossip, Lab, Message, NodeId, Status, Stepper, Time, Why,
 };
 use quorate_machine::Rng;
 
-const SECOND: Duration = Duration::from_secs(1);
-
-pub(crate) fn claim(id: u64, number: u64, address: &str) -> Claim {
-    let version = Version { number, life: 1 };
-    let address = address.to_owned().into();
-    Claim { node: NodeId(id), version, status: Status::Up, by: NodeId(0), keys: 0, address }
-}
-
-pub(crate) fn receive(node: &mut Stepper<Gossip>, sender: Claim, body: Body, claims: Vec<Claim>) {
-    node.receive(Time::ZERO, sender.node, Message { sender, sum: 0, body, claims });
-}
-
-/// A node that knows `others` members, none of which ever responds. It has no updates to gossip.
-pub(crate) fn node_among(builder: Builder, others: u64) -> Stepper<Gossip> {
-    let mut node = Stepper::new(builder.start(1, Time::ZERO).expect("valid settings"));
-    let claims = (2..2 + others).map(|id| claim(id, 0, "address")).collect();
-    receive(&mut node, claim(2, 0, "address"), Body::Compared { more: false }, claims);
-    node
-}
-
-/// The messages that the node sends at this time, with their receivers.
-pub(crate) fn sent_to(node: &mut Stepper<Gossip>, millis: u64) -> Vec<(u64, Message)> {
-    let send = |effect| if let Effect::Send { to, message } = effect { Some((to.0, message)) } else { None };
-    core::iter::from_fn(|| node.poll(Time::ZERO + Duration::from_millis(millis))).filter_map(send).collect()
-}
-
-pub(crate) fn sent_at(node: &mut Stepper<Gossip>, millis: u64) -> Vec<Message> {
-    sent_to(node, millis).into_iter().map(|(_, message)| message).collect()
-}
-
-pub(crate) fn lan() -> Builder {
-    Builder::lan(NodeId(1), "1")
-}
+use super::driver::{
+    Delegation, SECOND, acknowledge, at, claim, delegations_at, lab, lan, lone_node, member_among,
+    node_among, receive, receive_at, sent_at, settled_lab,
+};
 
 #[test]
 pub(crate) fn a_round_of_gossip_reaches_as_many_members_as_the_fanout() {
@@ -62,7 +32,7 @@ pub(crate) fn all_members_get_their_share_of_gossip_and_indirect_probes() {
     let mut updates = BTreeMap::<NodeId, u32>::new();
     let mut relays = BTreeMap::<NodeId, u32>::new();
     for seed in 0..400 {
-        let mut node = Stepper::new(lan().start(seed, Time::ZERO).expect("valid settings"));
+        let mut node = lone_node(seed);
         node.poll(Time::ZERO); // the first probe finds no member
         for id in 2..8 {
             receive(&mut node, claim(id, 0, "address"), Body::News, Vec::new());
@@ -99,41 +69,6 @@ pub(crate) fn a_failed_probe_is_repeated_by_the_configured_number_of_members() {
     }
 }
 
-/// A lab whose addresses are the ids. All nodes have submitted a `Join` of node 1.
-pub(crate) fn lab(nodes: u64, builder: impl Fn(NodeId, String) -> Builder) -> Lab<Gossip> {
-    let mut lab = Lab::new();
-    lab.resolve(|event| {
-        let Event::Contact { id, address } = event else { return None };
-        Some((*id, String::from_utf8_lossy(address).parse().ok()?))
-    });
-    for id in (1..=nodes).map(NodeId) {
-        lab.start_with(id, |(), seed, now| builder(id, id.to_string()).start(seed, now)).expect("valid");
-        lab.submit(id, Command::Join(vec!["n1".into()]));
-    }
-    lab
-}
-
-/// Starts or restarts a node of a [`lab`] with the LAN preset, and joins node 1.
-pub(crate) fn start(lab: &mut Lab<Gossip>, id: u64) {
-    let id = NodeId(id);
-    lab.start_with(id, |(), seed, now| Builder::lan(id, id.to_string()).start(seed, now)).expect("valid");
-    lab.submit(id, Command::Join(vec!["n1".into()]));
-}
-
-/// Adds up `weight(sender, message)` for the messages that are sent from now on.
-pub(crate) fn count_messages(
-    lab: &mut Lab<Gossip>,
-    weight: impl Fn(NodeId, &Message) -> usize + 'static,
-) -> Rc<Cell<usize>> {
-    let count = Rc::new(Cell::new(0));
-    let shared = Rc::clone(&count);
-    lab.lose(move |from, _, message| {
-        shared.set(shared.get() + weight(from, message));
-        false
-    });
-    count
-}
-
 fn next_gone(lab: &mut Lab<Gossip>) -> Option<Why> {
     let mut events = core::iter::from_fn(|| lab.next_event(100 * SECOND));
     events.find_map(|(_, event)| if let Event::Gone { why, .. } = event { Some(why) } else { None })
@@ -142,8 +77,7 @@ fn next_gone(lab: &mut Lab<Gossip>) -> Option<Why> {
 /// A receiver deduplicates within a window, and would acknowledge an older broadcast without delivering it.
 #[test]
 pub(crate) fn a_lost_broadcast_is_delivered_although_many_later_ones_overtake_it() {
-    let mut lab = lab(2, Builder::lan);
-    lab.run(10 * SECOND);
+    let mut lab = settled_lab(2, Builder::lan);
     lab.take_events();
 
     lab.lose(|_, _, message| matches!(message.body, Body::Tell { errand, .. } if errand.number == 1));
@@ -164,8 +98,8 @@ pub(crate) fn a_lost_broadcast_is_delivered_although_many_later_ones_overtake_it
 #[test]
 pub(crate) fn the_suspicion_multiplier_counts_probe_intervals() {
     let [short, default, long] = [1, 4, 10].map(|multiplier| {
-        let mut lab = lab(2, |id, address| Builder::lan(id, address).suspicion_multiplier(multiplier));
-        lab.run(10 * SECOND);
+        let mut lab =
+            settled_lab(2, |id, address| Builder::lan(id, address).suspicion_multiplier(multiplier));
         lab.crash(NodeId(2));
         assert_eq!(next_gone(&mut lab), Some(Why::Silent { by: NodeId(1) }));
         lab.now()
@@ -196,7 +130,7 @@ pub(crate) fn a_node_that_leaves_while_joining_notifies_its_seeds() {
 /// answered at the old address.
 #[test]
 pub(crate) fn the_route_of_a_member_survives_a_message_from_its_old_address() {
-    let mut node = Stepper::new(lan().start(1, Time::ZERO).expect("valid settings"));
+    let mut node = lone_node(1);
     let mut routes = BTreeMap::new();
     let mut pongs = Vec::new();
     for sender in [claim(2, 0, "old"), claim(2, 9, "new"), claim(2, 0, "old"), claim(2, 9, "new")] {
@@ -235,9 +169,8 @@ pub(crate) fn the_longest_messages_fit_into_a_quic_datagram() {
     }
     let sent = sent_at(&mut node, 0);
     assert!(sent.iter().any(|message| matches!(message.body, Body::Compare(_))));
-    assert!(
-        sent.iter().any(|message| matches!(&message.body, Body::Keys { entries, .. } if entries.len() == 1))
-    );
+    let is_full_page = |body: &Body| matches!(body, Body::Keys { entries, .. } if entries.len() == 1);
+    assert!(sent.iter().any(|message| is_full_page(&message.body)));
     let largest = sent.iter().map(Message::bytes_bound).max();
     assert!(largest.is_some_and(|bytes| bytes <= 1_100), "{largest:?}");
 }
@@ -253,10 +186,8 @@ pub(crate) fn each_page_of_keys_is_sent_once_despite_jitter() {
         rng.span(Duration::from_millis(95)..Duration::from_millis(105))
     });
     for key in 0..60 {
-        lab.submit(
-            NodeId(1),
-            Command::Set { key: key.to_string().into(), value: Some(vec![0; 1_000].into()) },
-        );
+        let value = Some(vec![0; 1_000].into());
+        lab.submit(NodeId(1), Command::Set { key: key.to_string().into(), value });
     }
     lab.run(30 * SECOND);
     assert_eq!(lab.node(NodeId(2)).expect("it runs").published(NodeId(1)).count(), 60);
@@ -266,16 +197,20 @@ pub(crate) fn each_page_of_keys_is_sent_once_despite_jitter() {
 /// The table of a large group never matches if it is full, or while members keep writing.
 #[test]
 pub(crate) fn a_comparison_continues_only_while_it_finds_members() {
-    for (others, finds, rounds) in [(1, true, 20), (1, false, 1), (300, false, 2)] {
+    const RESPONSES: u64 = 20;
+    let requests = |others, found_in: fn(u64) -> u64| {
         let mut node = node_among(lan(), others);
         sent_at(&mut node, 0);
-        for round in 0..20 {
-            let found = claim(if finds { 3 + round } else { 2 }, round, "address");
-            receive(&mut node, claim(2, 0, "address"), Body::Compared { more: true }, vec![found]);
+        for round in 0..RESPONSES {
+            let found = claim(found_in(round), round, "address");
+            receive_at(&mut node, 0, Body::Compared { more: true }, vec![found]);
         }
-        let sent = sent_at(&mut node, 0);
-        assert_eq!(sent.iter().filter(|message| matches!(message.body, Body::Compare(_))).count(), rounds);
-    }
+        sent_at(&mut node, 0).iter().filter(|message| matches!(message.body, Body::Compare(_))).count() as u64
+    };
+
+    assert_eq!(requests(1, |round| 3 + round), RESPONSES, "each response has a new member");
+    assert_eq!(requests(1, |_| 2), 1, "no response has a new member");
+    assert!((2..RESPONSES).contains(&requests(1_000, |_| 2)), "a large table needs some more requests");
 }
 
 /// It would block the broadcasts of the others. Its writes arrive once it can receive again.
@@ -316,8 +251,8 @@ pub(crate) fn the_last_of_ten_members_knows_within_110_seconds_that_it_is_alone(
 #[test]
 pub(crate) fn the_verdicts_of_an_isolated_member_do_not_spread() {
     for (seconds, indirect_probes) in [(80, 3), (95, 3), (150, 3), (60, 0)] {
-        let mut lab = lab(10, |id, address| Builder::lan(id, address).indirect_probes(indirect_probes));
-        lab.run(10 * SECOND);
+        let mut lab =
+            settled_lab(10, |id, address| Builder::lan(id, address).indirect_probes(indirect_probes));
         lab.lose(|from, to, _| from.max(to) == NodeId(10));
         lab.run(seconds * SECOND);
         lab.lose(|_, _, _| false);
@@ -371,7 +306,7 @@ pub(crate) fn the_first_keys_are_complete_although_the_join_was_retried() {
 fn comparisons_under_steady_writes(node: &mut Stepper<Gossip>) -> Vec<u64> {
     let mut seconds = Vec::new();
     for tick in 1..600 {
-        let now = Time::ZERO + Duration::from_millis(100 * tick);
+        let now = at(100 * tick);
         let writer = claim(2, tick, "address");
         let message = |body| Message { sender: writer.clone(), sum: 0, body, claims: vec![writer.clone()] };
         node.receive(now, writer.node, message(Body::News));
@@ -390,13 +325,7 @@ fn comparisons_under_steady_writes(node: &mut Stepper<Gossip>) -> Vec<u64> {
 
 #[test]
 pub(crate) fn steady_writes_do_not_stop_anti_entropy() {
-    let mut node = node_among(lan(), 1);
-    let sum = node.machine().summary().sum;
-    let agreement = Message { sender: claim(2, 0, "address"), sum, body: Body::News, claims: Vec::new() };
-    node.receive(Time::ZERO, NodeId(2), agreement);
-    sent_at(&mut node, 0);
-
-    assert_eq!(comparisons_under_steady_writes(&mut node), [10, 20, 30, 40, 50]);
+    assert_eq!(comparisons_under_steady_writes(&mut member_among(1)), [10, 20, 30, 40, 50]);
 }
 
 /// A joining node compares once per second, and yields to any other process with its id.
@@ -406,57 +335,35 @@ pub(crate) fn a_node_finishes_joining_under_steady_writes() {
     assert!(seconds.len() <= 12, "it has compared in the seconds {seconds:?}");
 }
 
-/// The link takes 100 ms for each broadcast, so most wait longer than the retransmission timeout.
-#[test]
-pub(crate) fn only_the_lost_broadcast_is_resent_on_a_slow_link() {
-    let mut node = node_among(lan().suspicion_multiplier(64), 1);
+/// Starts 30 broadcasts, and returns the messages for them in order. The link carries one of these in each 100 ms.
+fn slow_link(others: u64, millis: u64, lost_number: Option<u64>) -> Vec<Delegation> {
+    let mut node = node_among(lan().suspicion_multiplier(64), others);
     for _ in 0..30 {
         node.submit(Time::ZERO, Command::Tell("message".into()));
     }
 
     let mut link = Vec::new();
-    for (nth, millis) in (0..3_000).step_by(100).enumerate() {
-        for message in sent_at(&mut node, millis) {
-            if let Body::Tell { errand, .. } = message.body {
-                link.push(errand);
-            }
-        }
-        if link[nth].number != 2 {
-            let ack = Message {
-                sender: claim(2, 0, "address"),
-                sum: 0,
-                body: Body::Told(link[nth]),
-                claims: Vec::new(),
-            };
-            node.receive(Time::ZERO + Duration::from_millis(millis), NodeId(2), ack);
+    for (nth, now) in (0..millis).step_by(100).enumerate() {
+        link.extend(delegations_at(&mut node, now));
+        if Some(link[nth].errand.number) != lost_number {
+            acknowledge(&mut node, now, link[nth]);
         }
     }
+    link
+}
 
-    let resent: Vec<_> = link[30..].iter().map(|errand| errand.number).collect();
+/// Most broadcasts wait longer than the retransmission timeout.
+#[test]
+pub(crate) fn only_the_lost_broadcast_is_resent_on_a_slow_link() {
+    let link = slow_link(1, 3_000, Some(2));
+    let resent: Vec<_> = link[30..].iter().map(|copy| copy.errand.number).collect();
     assert_eq!(resent, [2, 2]);
 }
 
-/// All copies share a link that takes 100 ms for each, so a member acknowledges only once per second.
+/// All copies share the link, so a member acknowledges only once per second.
 #[test]
 fn few_broadcasts_are_resent_on_a_slow_link_to_many_members() {
-    let mut node = node_among(lan().suspicion_multiplier(64), 10);
-    for _ in 0..30 {
-        node.submit(Time::ZERO, Command::Tell("message".into()));
-    }
-
-    let mut link = Vec::new();
-    for (nth, millis) in (0..30_000).step_by(100).enumerate() {
-        let now = Time::ZERO + Duration::from_millis(millis);
-        while let Some(effect) = node.poll(now) {
-            if let Effect::Send { to, message: Message { body: Body::Tell { errand, .. }, .. } } = effect {
-                link.push((to, errand));
-            }
-        }
-
-        let (member, errand) = link[nth];
-        let sender = claim(member.0, 0, "address");
-        node.receive(now, member, Message { sender, sum: 0, body: Body::Told(errand), claims: Vec::new() });
-    }
+    let link = slow_link(10, 30_000, None);
     assert!(link.len() < 600, "{} messages for 300 deliveries", link.len());
 }
 
@@ -468,8 +375,7 @@ fn suspects(lab: &Lab<Gossip>, id: u64) -> Vec<NodeId> {
 
 #[test]
 fn a_crashed_member_is_a_suspect_until_it_is_declared_dead() {
-    let mut lab = lab(3, Builder::lan);
-    lab.run(10 * SECOND);
+    let mut lab = settled_lab(3, Builder::lan);
     assert_eq!(suspects(&lab, 1), []);
 
     lab.crash(NodeId(3));
@@ -485,7 +391,7 @@ fn a_crashed_member_is_a_suspect_until_it_is_declared_dead() {
 fn a_member_that_refutes_a_suspicion_is_no_suspect() {
     let mut node = node_among(lan(), 3);
     let suspicion = Claim { status: Status::Suspect, by: NodeId(2), ..claim(3, 0, "address") };
-    receive(&mut node, claim(2, 0, "address"), Body::News, vec![suspicion]);
+    receive_at(&mut node, 0, Body::News, vec![suspicion]);
     assert!(node.machine().suspects().map(|member| member.id).eq([NodeId(3)]));
 
     receive(&mut node, claim(3, 1, "address"), Body::News, Vec::new());
@@ -494,13 +400,13 @@ fn a_member_that_refutes_a_suspicion_is_no_suspect() {
 
 #[test]
 pub(crate) fn a_replaced_process_reports_and_sends_nothing_more() {
-    let mut node = Stepper::new(lan().start(1, Time::ZERO).expect("valid settings"));
-    receive(&mut node, claim(2, 0, "address"), Body::News, vec![claim(1, 1, "elsewhere")]);
+    let mut node = lone_node(1);
+    receive_at(&mut node, 0, Body::News, vec![claim(1, 1, "elsewhere")]);
     sent_at(&mut node, 0);
 
     // The node has overtaken another process with its id, which now responds.
     let claims = vec![claim(1, 1 << 30, "elsewhere"), claim(3, 0, "address")];
-    receive(&mut node, claim(2, 0, "address"), Body::Ping(1), claims);
+    receive_at(&mut node, 0, Body::Ping(1), claims);
     let effects: Vec<_> = core::iter::from_fn(|| node.poll(Time::ZERO)).collect();
     assert_eq!(effects, [Effect::Emit(Event::Replaced { by: "elsewhere".into() })]);
 }

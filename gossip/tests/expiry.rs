@@ -11,6 +11,8 @@ use quorate_gossip::{
 use quorate_machine::Rng;
 use quorate_sim::depth;
 
+use super::driver::lan;
+
 const TTL: Duration = Duration::from_secs(60);
 const PUBLISHER: NodeId = NodeId(1);
 
@@ -190,17 +192,18 @@ pub(crate) fn tombstones_do_not_expire_by_default() {
     assert_eq!(publisher.try_set(&key, Some(0)), Err(Refusal::Full));
 }
 
+/// Otherwise the ages of tombstones would pile up while a key comes and goes.
 #[test]
-pub(crate) fn a_key_that_comes_and_goes_takes_constant_memory() {
+pub(crate) fn an_overwritten_tombstone_does_not_expire() {
     let mut publisher = Peer::new(1, 200);
-    let sizes = [100, 300].map(|rounds| {
-        for _ in 0..rounds {
-            publisher.set(&["key"], Some(1));
-            publisher.set(&["key"], None);
-        }
-        format!("{:?}", publisher.gossip).len()
-    });
-    assert!(sizes[1] < sizes[0] + 100, "{sizes:?}");
+    for bytes in [Some(1), None, Some(1)] {
+        publisher.set(&["key"], bytes);
+    }
+    let version = publisher.ping().sender.keys;
+
+    publisher.now += TTL;
+    assert_eq!(publisher.try_set("large", Some(200)), Err(Refusal::Full));
+    assert_eq!(publisher.ping().sender.keys, version, "it has announced an expiry");
 }
 
 #[test]
@@ -343,7 +346,8 @@ pub(crate) fn a_deleted_value_does_not_return_while_its_key_is_reused() {
         publisher.set(&["b", "job"], Some(700));
         publisher.set(&["job"], None);
         member.fetch_all(&mut publisher);
-        assert_eq!(member.take_changes(), ["+url", "+a", "+x", "+b", "-job"]);
+        let expected = ["+url", "+a", "+x", "+b", "-job"];
+        assert_eq!(member.take_changes(), expected, "losses: {losses}, refutes: {refutes}");
     }
 }
 
@@ -583,9 +587,9 @@ fn a_duplicate_page_and_a_request_for_no_change_get_no_response() {
     let page = publisher.page_for(&member).expect("a page");
     member.receive(page.clone());
 
-    assert_eq!(member.receive(page), []);
+    assert_eq!(member.receive(page), [], "a duplicate page");
     let want = Message { body: Body::Want { node: PUBLISHER, after: 1 }, ..publisher.ping() };
-    assert_eq!(member.receive(want), []);
+    assert_eq!(member.receive(want), [], "a request for no change");
 }
 
 #[test]
@@ -605,20 +609,24 @@ fn a_member_sends_the_claim_of_the_publisher_in_a_page_only_with_a_watermark() {
 
         let sent = member.receive(Message { body: Body::Want { node: PUBLISHER, after }, ..third.ping() });
         assert!(matches!(sent[0].body, Body::Keys { .. }), "{sent:?}");
-        assert_eq!(sent[0].claims.len(), usize::from(has_watermark));
+        assert_eq!(sent[0].claims.len(), usize::from(has_watermark), "with a watermark: {has_watermark}");
     }
 }
 
+/// One value grows byte by byte, until it needs a page of its own.
 #[test]
 fn two_changes_share_a_page_if_they_fill_it_exactly() {
-    let sizes = (500..700).map(|bytes| {
+    const LARGE: usize = 700;
+    let first_page_bytes = |other_value| {
         let [mut publisher, mut member, _] = Peer::group(2_600);
-        publisher.set(&["a", "b"], Some(bytes));
-        publisher.set(&["a"], Some(700));
+        publisher.set(&["a", "b"], Some(other_value));
+        publisher.set(&["a"], Some(LARGE));
         member.receive(publisher.ping());
         publisher.page_for(&member).expect("a page").bytes_bound()
-    });
-    assert_eq!(sizes.max(), Some(1_350), "the default of `message_bytes_max`");
+    };
+
+    let largest = (LARGE - 200..LARGE).map(first_page_bytes).max();
+    assert_eq!(largest, Some(lan().config().message_bytes_max));
 }
 
 #[test]
@@ -631,7 +639,7 @@ fn the_values_of_a_departed_publisher_are_freed() {
 
     member.lose(publisher.ping().sender, &mut third);
     drop(publisher);
-    assert!(value.is_unique());
+    assert!(value.is_unique(), "the member still holds the value");
 }
 
 /// The publisher stays ahead, so the new version of `c` is always on a later page.
@@ -648,5 +656,6 @@ fn a_member_that_has_all_expired_tombstones_deletes_no_value() {
         member.fetch_page(&mut publisher);
         publisher.set(&["a", "b", "c"], Some(700));
     }
-    assert!(member.take_changes().iter().all(|change| change.starts_with('+')));
+    let changes = member.take_changes();
+    assert!(changes.iter().all(|change| change.starts_with('+')), "{changes:?}");
 }

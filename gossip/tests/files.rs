@@ -9,14 +9,10 @@ fn missing_fields_come_from_the_preset() {
     let read = |more: &str| toml::from_str::<Builder>(&format!("id = 3\naddress = 'a:1'\n{more}")).unwrap();
     assert_eq!(read(""), Builder::lan(NodeId(3), "a:1"));
     assert_eq!(read("preset = 'wan'"), Builder::wan(NodeId(3), "a:1"));
-    assert_eq!(
-        read("preset = 'wan'\nfanout = 5\nmembers_max = 9"),
-        Builder::wan(NodeId(3), "a:1").fanout(5).configure(|config| config.members_max = 9)
-    );
-    assert_eq!(
-        toml::from_str("id = 3\naddress = 'a:1'\nmembers_max = 9"),
-        Ok(Config { members_max: 9, ..Config::new(NodeId(3), "a:1") })
-    );
+    let adjusted = Builder::wan(NodeId(3), "a:1").fanout(5).configure(|config| config.members_max = 9);
+    assert_eq!(read("preset = 'wan'\nfanout = 5\nmembers_max = 9"), adjusted);
+    let config = Config { members_max: 9, ..Config::new(NodeId(3), "a:1") };
+    assert_eq!(toml::from_str("id = 3\naddress = 'a:1'\nmembers_max = 9"), Ok(config));
 }
 
 #[test]

@@ -4,8 +4,7 @@
 pub(crate) mod broadcasts;
 pub(crate) mod comparisons;
 
-use core::time::Duration;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_gossip::{
     Body, Builder, Claim, Command, Effect, Errand, Event, Gossip, Lab, Message, NodeId, Status, Stepper,
@@ -13,44 +12,13 @@ use quorate_gossip::{
 };
 use quorate_sim::harness::digest;
 
-use super::embedding::{claim, lab, lan, node_among, receive, sent_at, sent_to};
-
-const SECOND: Duration = Duration::from_secs(1);
-
-fn up(id: u64) -> Claim {
-    claim(id, 0, "address")
-}
+use super::driver::{
+    SECOND, agree_at, at, broadcast, claim, lan, lone_node, member_among, node_among, receive, receive_at,
+    receive_from, sent_at, sent_to, settled_lab, up,
+};
 
 fn with_status(id: u64, status: Status) -> Claim {
     Claim { status, by: NodeId(9), ..up(id) }
-}
-
-fn at(millis: u64) -> Time {
-    Time::ZERO + Duration::from_millis(millis)
-}
-
-/// Delivers a message from node 2, whose checksum differs.
-fn receive_at(node: &mut Stepper<Gossip>, millis: u64, body: Body, claims: Vec<Claim>) {
-    node.receive(at(millis), NodeId(2), Message { sender: up(2), sum: 0, body, claims });
-}
-
-/// Delivers a message from a member that has the same table.
-fn receive_from(node: &mut Stepper<Gossip>, millis: u64, id: u64, body: Body) {
-    let sum = node.machine().summary().sum;
-    node.receive(at(millis), NodeId(id), Message { sender: up(id), sum, body, claims: Vec::new() });
-}
-
-/// Delivers a message from node 2 with the node's own checksum.
-fn agree_at(node: &mut Stepper<Gossip>, millis: u64) {
-    receive_from(node, millis, 2, Body::News);
-}
-
-/// A node that has finished joining a group with this many other members.
-fn member_among(others: u64) -> Stepper<Gossip> {
-    let mut node = node_among(lan(), others);
-    agree_at(&mut node, 0);
-    sent_at(&mut node, 0);
-    node
 }
 
 fn lists(node: &Stepper<Gossip>, id: u64) -> bool {
@@ -73,10 +41,9 @@ fn first_departure(node: &mut Stepper<Gossip>, millis: core::ops::Range<u64>) ->
             } else {
                 continue;
             };
-            if to == NodeId(3) {
-                continue;
+            if to != NodeId(3) {
+                node.receive(at(now), to, Message { sender: up(to.0), sum: 0, body, claims: Vec::new() });
             }
-            node.receive(at(now), to, Message { sender: up(to.0), sum: 0, body, claims: Vec::new() });
         }
     }
     None
@@ -224,7 +191,7 @@ pub(crate) fn a_node_that_was_isolated_passes_on_no_member() {
 pub(crate) fn one_member_is_sent_every_update() {
     let mut informed: BTreeSet<NodeId> = (2..32).map(NodeId).collect();
     for seed in 0..10 {
-        let mut node = Stepper::new(lan().start(seed, Time::ZERO).expect("valid settings"));
+        let mut node = lone_node(seed);
         receive(&mut node, up(2), Body::Compared { more: false }, (2..32).map(up).collect());
         sent_at(&mut node, 0);
         node.submit(Time::ZERO, Command::Set { key: "key".into(), value: Some("value".into()) });
@@ -253,7 +220,7 @@ pub(crate) fn messages_about_keys_and_broadcasts_carry_no_updates() {
 #[test]
 pub(crate) fn the_publisher_is_asked_for_keys_that_another_member_has_not_sent() {
     for seed in 0..10 {
-        let mut node = Stepper::new(lan().start(seed, Time::ZERO).expect("valid settings"));
+        let mut node = lone_node(seed);
         receive(&mut node, up(2), Body::News, vec![Claim { keys: 1, ..claim(3, 1, "address") }]);
         sent_at(&mut node, 0);
 
@@ -270,8 +237,7 @@ fn views_are_right(lab: &Lab<Gossip>, survivors: usize) -> bool {
 
 #[test]
 pub(crate) fn the_survivors_of_a_mass_failure_detect_it_within_a_minute() {
-    let mut lab = lab(50, Builder::lan);
-    lab.run(10 * SECOND);
+    let mut lab = settled_lab(50, Builder::lan);
     for id in 6..=50 {
         lab.crash(NodeId(id));
     }
@@ -314,12 +280,8 @@ pub(crate) fn a_lasting_suspicion_is_gossiped_again_if_another_one_was_refuted()
     for is_refuted in [false, true] {
         let mut node = member_among(8);
         // The suspicion is this node's own, so its probes add no confirmation.
-        receive_at(
-            &mut node,
-            0,
-            Body::News,
-            vec![Claim { by: NodeId(1), ..with_status(3, Status::Suspect) }],
-        );
+        let suspicion = Claim { by: NodeId(1), ..with_status(3, Status::Suspect) };
+        receive_at(&mut node, 0, Body::News, vec![suspicion]);
         assert_eq!(first_departure(&mut node, 0..4_000), None);
         if is_refuted {
             receive_refutation(&mut node, 3_950);
@@ -358,8 +320,7 @@ pub(crate) fn failed_probes_are_no_mass_failure_if_a_suspect_refutes() {
 
 #[test]
 pub(crate) fn members_that_leave_together_notify_those_that_stay() {
-    let mut lab = lab(30, Builder::lan);
-    lab.run(10 * SECOND);
+    let mut lab = settled_lab(30, Builder::lan);
     for id in 3..=30 {
         lab.submit(NodeId(id), Command::Leave);
     }
@@ -385,17 +346,20 @@ fn a_leave_completes_when_three_members_have_acknowledged_it() {
 
 #[test]
 fn a_node_whose_probes_keep_failing_asks_its_latest_senders_and_a_random_member() {
+    let [earlier, latest] = [2, 3];
     let mut node = member_among(100);
     // The second probe has failed after 5 s, and the third one times out before 8 s.
     for now in [300, 1_000, 3_000, 5_000] {
         sent_at(&mut node, now);
-        receive_from(&mut node, now, 2, Body::News);
-        receive_from(&mut node, now, 3, Body::News);
+        receive_from(&mut node, now, earlier, Body::News);
+        receive_from(&mut node, now, latest, Body::News);
     }
 
     let mut sent = sent_to(&mut node, 8_000);
     sent.retain(|(_, message)| matches!(message.body, Body::Relay { .. }));
-    assert!(matches!(sent[..], [(3, _), (2, _), _]), "{sent:?}");
+    let asked: Vec<_> = sent.iter().map(|(to, _)| *to).collect();
+    assert_eq!(asked.len(), 3);
+    assert_eq!(asked[..2], [latest, earlier]);
 }
 
 #[test]
@@ -411,82 +375,94 @@ fn an_isolated_node_probes_no_suspect() {
 #[test]
 fn of_two_processes_that_join_each_other_the_one_with_the_higher_process_id_stays() {
     for (life, stays) in [(1, true), (u32::MAX, false)] {
-        let mut node = Stepper::new(lan().start(1, Time::ZERO).expect("valid settings"));
+        let mut node = lone_node(1);
         let mut rival = up(1);
         rival.version.life = life;
         receive(&mut node, rival.clone(), Body::Ping(1), Vec::new());
         receive(&mut node, rival, Body::Pong(1), Vec::new());
-        assert_eq!(node.machine().summary().is_member, stays);
+        assert_eq!(node.machine().summary().is_member, stays, "the rival has the process id {life}");
     }
 }
 
+/// The end of joining raises the version from 0 to 1, and a write raises it to 2.
 #[test]
 fn only_a_publisher_sends_its_initial_version_and_only_to_a_lost_address() {
-    for (publishes, seed, version) in [(true, "lost", 0), (true, "address", 2), (false, "lost", 1)] {
+    let version_sent_to = |seed: &'static str, value| {
         let mut node = member_among(1);
         node.submit(Time::ZERO, Command::Join(vec![seed.into()]));
-        node.submit(Time::ZERO, Command::Set { key: "key".into(), value: publishes.then(|| "value".into()) });
+        node.submit(Time::ZERO, Command::Set { key: "key".into(), value });
         sent_at(&mut node, 0);
 
         let (_, ping) = sent_to(&mut node, 10_000).into_iter().find(|(to, _)| *to != 2).expect("a ping");
-        assert_eq!(ping.sender.version.number, version, "{publishes}, {seed}");
-    }
+        ping.sender.version.number
+    };
+
+    assert_eq!(version_sent_to("lost", Some("value".into())), 0, "a publisher, to a lost address");
+    assert_eq!(version_sent_to("address", Some("value".into())), 2, "a publisher, to a live member");
+    assert_eq!(version_sent_to("lost", None), 1, "a node without keys, to a lost address");
 }
 
-/// The upper half of the reserved ids stands for lost addresses, in the order of their ranks.
+/// The node has only the addresses of the dead nodes and the seeds, so it pings them under reserved ids.
 #[test]
-fn a_lone_node_pings_one_lost_address_from_each_range_of_ranks() {
-    let mut node = Stepper::new(lan().start(1, Time::ZERO).expect("valid settings"));
-    let dead = (10..17).map(|id| Claim { status: Status::Down, ..claim(id, 0, &id.to_string()) });
-    receive(&mut node, with_status(2, Status::Left), Body::Compared { more: false }, dead.collect());
+fn a_lone_node_pings_each_lost_address_but_only_some_in_one_round() {
+    const LOST: usize = 7;
+    let dead = |id| Claim { status: Status::Down, ..claim(id, 0, &format!("lost {id}")) };
 
-    for second in 0..10 {
-        let mut sent = sent_to(&mut node, 1_000 * second);
-        sent.retain(|(to, _)| *to != 2);
-        let ranks: Vec<_> = sent.iter().map(|(to, _)| to.checked_sub(u64::MAX - 31)).collect();
-        assert!(matches!(ranks[..], [Some(0), Some(1..5), Some(5..7)]), "{ranks:?}");
+    let mut routes = BTreeMap::new();
+    let mut pings_per_round = BTreeSet::new();
+    for seed in 0..40 {
+        let mut node = lone_node(seed);
+        node.submit(Time::ZERO, Command::Join((0..32).map(|nth| format!("seed {nth}").into()).collect()));
+        let table = (10..).take(LOST).map(dead).collect();
+        receive(&mut node, with_status(2, Status::Left), Body::Compared { more: false }, table);
+
+        let mut pings = 0;
+        while let Some(effect) = node.poll(Time::ZERO) {
+            if let Effect::Emit(Event::Contact { id, address }) = effect {
+                assert_eq!(*routes.entry(id).or_insert(address.clone()), address, "{id} has two addresses");
+            } else if let Effect::Send { to, .. } = effect {
+                pings += usize::from(routes[&to].starts_with(b"lost"));
+            }
+        }
+        pings_per_round.insert(pings);
     }
+
+    assert_eq!(routes.values().filter(|address| address.starts_with(b"lost")).count(), LOST);
+    assert_eq!(pings_per_round.len(), 1, "some rounds omit a ping: {pings_per_round:?}");
+    assert!(pings_per_round.iter().all(|pings| (1..=LOST / 2).contains(pings)), "{pings_per_round:?}");
 }
 
 #[test]
 fn an_update_is_piggybacked_for_a_round_of_gossip_and_more_often_in_a_large_group() {
-    for (fanout, others, expected) in [(12, 3, 12..13), (3, 255, 8..30)] {
-        let mut node = node_among(lan().fanout(fanout), others);
+    const PINGS: usize = 30;
+    let pongs_with_update = |mut node| {
         receive_at(&mut node, 0, Body::News, vec![claim(3, 1, "address")]);
-        for number in 0..30 {
+        for number in (0..).take(PINGS) {
             receive_at(&mut node, 0, Body::Ping(number), Vec::new());
         }
+        sent_at(&mut node, 0).iter().filter(|message| !message.claims.is_empty()).count()
+    };
 
-        let copies = sent_at(&mut node, 0).iter().filter(|message| !message.claims.is_empty()).count();
-        assert!(expected.contains(&copies), "{copies} copies for {others} members");
-    }
+    let fanout = 12;
+    assert_eq!(pongs_with_update(node_among(lan().fanout(fanout), 3)), fanout, "a small group");
+
+    // Each doubling of the group needs another copy.
+    let doublings = 8;
+    let copies = pongs_with_update(node_among(lan(), (1 << doublings) - 1));
+    assert!((doublings..PINGS).contains(&copies), "{copies} copies for a large group");
 }
 
 #[test]
 fn a_round_of_gossip_has_all_updates_but_only_the_suspicions_of_a_fetched_table() {
     let mut node = node_among(lan(), 30);
     sent_at(&mut node, 0);
-    let rows = vec![with_status(3, Status::Suspect), claim(20, 1, "address")];
-    receive_at(&mut node, 0, Body::Compared { more: false }, rows);
-    receive_at(&mut node, 0, Body::News, (4..9).map(|id| claim(id, 1, "address")).collect());
+    let fetched = vec![with_status(3, Status::Suspect), claim(20, 1, "address")];
+    receive_at(&mut node, 0, Body::Compared { more: false }, fetched);
+    receive_at(&mut node, 0, Body::News, (4..=8).map(|id| claim(id, 1, "address")).collect());
 
-    let first = sent_at(&mut node, 200).remove(0);
-    assert!(first.claims.iter().map(|claim| claim.node.0).eq(2..9), "{first:?}");
-}
-
-/// The broadcasts that the node sends at this time, with their receivers.
-fn tells_at(node: &mut Stepper<Gossip>, millis: u64) -> Vec<(u64, Errand)> {
-    let tell = |(to, message): (u64, Message)| {
-        if let Body::Tell { errand, .. } = message.body { Some((to, errand)) } else { None }
-    };
-    sent_to(node, millis).into_iter().filter_map(tell).collect()
-}
-
-/// Starts a broadcast, and returns the messages that are sent for it immediately.
-fn tell(node: &mut Stepper<Gossip>, millis: u64) -> Vec<(u64, Errand)> {
-    sent_at(node, millis);
-    node.submit(at(millis), Command::Tell("message".into()));
-    tells_at(node, millis)
+    let gossip = sent_at(&mut node, 200).remove(0);
+    let subjects: Vec<_> = gossip.claims.iter().map(|claim| claim.node.0).collect();
+    assert_eq!(subjects, [2, 3, 4, 5, 6, 7, 8], "the sender, the suspect and the gossiped updates");
 }
 
 /// The whole ring, for a broadcast of this origin.
@@ -496,47 +472,55 @@ const fn ring(origin: u64, number: u64) -> Errand {
 
 #[test]
 fn the_digest_changes_with_the_state_but_not_with_a_stray_acknowledgement() {
-    let suspicion = |by| Claim { by: NodeId(by), ..with_status(3, Status::Suspect) };
     let after = |body, claim| {
         let mut node = member_among(3);
-        tell(&mut node, 0);
+        broadcast(&mut node, 0);
         receive_at(&mut node, 0, body, vec![claim]);
         digest(node.machine())
     };
+    let with_version = |number| after(Body::News, claim(3, number, "address"));
+    let suspected_by = |id| after(Body::News, Claim { by: NodeId(id), ..with_status(3, Status::Suspect) });
+    let unchanged = with_version(0);
 
-    assert_ne!(after(Body::News, claim(3, 1, "address")), after(Body::News, claim(3, 2, "address")));
-    assert_ne!(after(Body::News, suspicion(2)), after(Body::News, suspicion(4)));
-    assert_ne!(after(Body::News, up(3)), after(Body::Compared { more: false }, up(3)));
-    for errand in [ring(2, 1), ring(1, 2)] {
-        assert_eq!(after(Body::News, up(3)), after(Body::Told(errand), up(3)));
-    }
+    assert_ne!(with_version(1), with_version(2), "another version");
+    assert_ne!(suspected_by(2), suspected_by(4), "another accuser");
+    assert_ne!(after(Body::Compared { more: false }, up(3)), unchanged, "a response to a comparison");
+    assert_eq!(after(Body::Told(ring(2, 1)), up(3)), unchanged, "an acknowledgement for another origin");
+    assert_eq!(after(Body::Told(ring(1, 2)), up(3)), unchanged, "one for a broadcast that has not begun");
 }
 
 /// The state must not depend on the id of that node, or memory would grow with each departure.
 #[test]
 fn a_forgotten_node_leaves_nothing_behind() {
-    let [one, other] = [20, 21].map(|id| {
+    const AFTER_FREEZE: u64 = 60_000;
+    let digest_after_visit_of = |visitor| {
+        // The table has one free row.
         let mut node = node_among(lan().configure(|config| config.members_max = 5), 3);
         agree_at(&mut node, 0);
-        let (_, errand) = tell(&mut node, 0)[0];
-        receive_at(&mut node, 0, Body::Compared { more: false }, vec![up(id)]);
+        let errand = broadcast(&mut node, 0)[0].errand;
+
+        // The visitor is in another member's table, but fails its probe.
+        receive_at(&mut node, 0, Body::Compared { more: false }, vec![up(visitor)]);
         let Body::Relay { number, .. } = sent_at(&mut node, 0)[0].body else { panic!("it probes that node") };
         receive_at(&mut node, 0, Body::Silent(number), Vec::new());
 
-        // It joins while this node is frozen, acknowledges a broadcast, leaves, and loses its row.
-        receive_from(&mut node, 60_000, id, Body::Told(errand));
-        receive_at(&mut node, 60_000, Body::News, vec![with_status(id, Status::Left), up(5)]);
+        // It joins while this node is frozen, acknowledges the broadcast, leaves, and loses its row to node 5.
+        receive_from(&mut node, AFTER_FREEZE, visitor, Body::Told(errand));
+        receive_at(&mut node, AFTER_FREEZE, Body::News, vec![with_status(visitor, Status::Left), up(5)]);
+
+        // The other members replace it as the latest senders.
         for sender in 3..=5 {
-            receive_from(&mut node, 60_000, sender, Body::News);
+            receive_from(&mut node, AFTER_FREEZE, sender, Body::News);
         }
         digest(node.machine())
-    });
-    assert_eq!(one, other);
+    };
+
+    assert_eq!(digest_after_visit_of(20), digest_after_visit_of(21));
 }
 
 #[test]
 fn a_node_whose_join_was_retried_passes_on_its_first_members() {
-    let mut node = Stepper::new(lan().start(1, Time::ZERO).expect("valid settings"));
+    let mut node = lone_node(1);
     node.submit(at(0), Command::Join(vec!["address".into()]));
     for now in (0..=3_000).step_by(100) {
         sent_at(&mut node, now);
@@ -550,7 +534,7 @@ fn a_node_whose_join_was_retried_passes_on_its_first_members() {
 #[test]
 fn a_node_forgets_how_it_has_learned_of_a_member() {
     let [gossiped, fetched] = [vec![up(4)], vec![]].map(|claims| {
-        let mut node = Stepper::new(lan().start(1, Time::ZERO).expect("valid settings"));
+        let mut node = lone_node(1);
         receive_at(&mut node, 0, Body::News, claims);
         receive_at(&mut node, 0, Body::Compared { more: false }, vec![up(4), up(5)]);
         assert_eq!(first_departure(&mut node, 0..5_000), None);

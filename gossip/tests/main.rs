@@ -6,6 +6,7 @@ mod broadcasts;
 mod checksums;
 mod churn;
 mod deployments;
+mod driver;
 mod embedding;
 mod expiry;
 mod files;

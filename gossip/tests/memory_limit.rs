@@ -1,19 +1,13 @@
 //! A member that reaches its memory limit for a publisher's keys catches up, at a bounded cost.
 
-use core::time::Duration;
-
 use quorate_gossip::{Body, Builder, Command, Entry, Event, Gossip, Lab, Message, NodeId};
 
 use super::{
-    embedding::{count_messages, lab, start},
+    driver::{count_messages, lab, ms, start},
     expiry::Peer,
 };
 
 const PUBLISHER: NodeId = NodeId(1);
-
-const fn ms(millis: u64) -> Duration {
-    Duration::from_millis(millis)
-}
 
 fn set(lab: &mut Lab<Gossip>, job: usize, value: String) {
     lab.submit(PUBLISHER, Command::Set { key: format!("job{job}").into(), value: Some(value.into()) });
@@ -207,27 +201,35 @@ pub(crate) fn a_member_searches_again_after_it_has_fetched_more_outdated_values(
     assert_eq!(member.keys(), ["a", "b", "c", "d", "e", "f"]);
 }
 
-/// The version, the key and the encoding of the value take 6 bytes.
+/// A member with a limit of 100 bytes holds twice as many of a publisher.
+const CAPACITY: usize = 200;
+/// The lengths of the values whose entries take half and all of that, with a version and a key of one byte each.
+const HALF: usize = CAPACITY / 2 - 5;
+const FULL: usize = CAPACITY - 6;
+
+/// A publisher whose key `a` has a value of this length, and a member that has tried to fetch it.
+fn pair_with_value(bytes: usize) -> [Peer; 2] {
+    let mut publisher = Peer::new(1, 1_000);
+    let mut member = Peer::new(2, CAPACITY / 2);
+    publisher.set(&["a"], Some(bytes));
+    member.fetch_all(&mut publisher);
+    [publisher, member]
+}
+
 #[test]
 fn a_member_holds_exactly_twice_its_own_limit_and_counts_the_pages_beyond_it() {
-    for (bytes, fits) in [(194, true), (195, false)] {
-        let mut publisher = Peer::new(1, 1_000);
-        let mut member = Peer::new(2, 100);
-        publisher.set(&["a"], Some(bytes));
-        member.fetch_all(&mut publisher);
-        assert_eq!(member.keys().len(), usize::from(fits));
-        assert_eq!(member.gossip.summary().counters.nonsense == 0, fits);
+    for (bytes, fits) in [(FULL, true), (FULL + 1, false)] {
+        let [_, member] = pair_with_value(bytes);
+        assert_eq!(member.keys().len(), usize::from(fits), "{bytes} bytes");
+        assert_eq!(member.gossip.summary().counters.nonsense == 0, fits, "{bytes} bytes");
     }
 }
 
-/// The first value takes 100 of 200 bytes. The next page has a watermark above it, and is not the last one.
+/// The page with `b` has a watermark above `a`, and is not the last one.
 #[test]
 fn outdated_values_are_deleted_only_for_a_page_that_would_exceed_the_limit() {
-    for (bytes, keys) in [(95, vec!["a", "b"]), (96, vec!["b"]), (194, vec!["b"]), (195, vec![])] {
-        let mut publisher = Peer::new(1, 1_000);
-        let mut member = Peer::new(2, 100);
-        publisher.set(&["a"], Some(95));
-        member.fetch_all(&mut publisher);
+    let keys_after_page = |bytes| {
+        let [mut publisher, mut member] = pair_with_value(HALF);
         publisher.set(&["b"; 9], Some(1));
 
         let ping = publisher.ping();
@@ -235,18 +237,19 @@ fn outdated_values_are_deleted_only_for_a_page_that_would_exceed_the_limit() {
         let entries = vec![watermark, Entry { at: 6, key: "b".into(), value: Some(vec![0; bytes].into()) }];
         let body = Body::Keys { node: PUBLISHER, life: ping.sender.version.life, after: 5, upto: 6, entries };
         member.receive(Message { body, ..ping });
-        assert_eq!(member.keys(), keys, "{bytes} bytes");
-    }
+        member.keys()
+    };
+
+    assert_eq!(keys_after_page(HALF), ["a", "b"], "both values just fit");
+    assert_eq!(keys_after_page(HALF + 1), ["b"], "together they exceed the limit");
+    assert_eq!(keys_after_page(FULL), ["b"], "the new value just fits");
+    assert!(keys_after_page(FULL + 1).is_empty(), "the new value exceeds the limit");
 }
 
 /// The search frees enough for `b`, but leaves the member above its own `state_bytes_max`.
 #[test]
 fn a_search_ends_at_the_latest_change() {
-    let mut publisher = Peer::new(1, 1_000);
-    let mut member = Peer::new(2, 100);
-    publisher.set(&["a"], Some(150));
-    member.fetch_all(&mut publisher);
-
+    let [mut publisher, mut member] = pair_with_value(150);
     publisher.set(&["b"], Some(60));
     publisher.set(&["a"], Some(110));
     member.fetch_all(&mut publisher);

@@ -10,11 +10,10 @@ use quorate_sim::{
     overload::{self, Ended, IDS, Limits, Scenario, Workload},
 };
 
+use super::driver::resolve;
+
 fn start_member(lab: &mut Lab<Gossip>, id: NodeId) {
-    lab.resolve(|event| {
-        let Event::Contact { id, address } = event else { return None };
-        Some((*id, String::from_utf8_lossy(address).parse().ok()?))
-    });
+    lab.resolve(resolve);
     lab.start_with(id, |(), seed, now| Builder::lan(id, id.to_string()).start(seed, now)).expect("valid");
     lab.submit(id, Command::Join(IDS.map(|seed| seed.to_string().into()).into()));
 }

@@ -9,14 +9,14 @@ use quorate_machine::{Chance, Durable, NodeId, Rng, Tag, Time};
 use quorate_sim::{Around, Crowd, depth};
 use quorate_subjects::gossip::Driven;
 
-const SECOND: Duration = Duration::from_secs(1);
+use super::driver::SECOND;
 
 /// The network between the processes, whose addresses are their numbers, and all their events.
 struct Network {
     /// Whether a message from one process to another one is lost.
     loses: Box<dyn Fn(usize, usize) -> bool>,
     events: Vec<(usize, Event)>,
-    tells: usize,
+    broadcasts: usize,
     claims: usize,
     /// The size of the largest message.
     largest: usize,
@@ -24,7 +24,7 @@ struct Network {
 
 impl Around<Driven> for Network {
     fn on_send(&mut self, _: Time, from: usize, to: NodeId, message: &Message) -> Option<(usize, Duration)> {
-        self.tells += usize::from(matches!(message.body, quorate_gossip::Body::Tell { .. }));
+        self.broadcasts += usize::from(matches!(message.body, quorate_gossip::Body::Tell { .. }));
         self.claims += message.claims.len();
         self.largest = self.largest.max(message.bytes_bound());
         usize::try_from(to.0).ok().filter(|to| !(self.loses)(from, *to)).map(|to| (to, Duration::ZERO))
@@ -51,8 +51,8 @@ impl Lab {
 
     /// All nodes get `shared_seed`, if there is one.
     fn seeded(nodes: usize, shared_seed: Option<u64>, adjust: impl Fn(&mut Config)) -> Self {
-        let network =
-            Network { loses: Box::new(|_, _| false), events: Vec::new(), tells: 0, claims: 0, largest: 0 };
+        let loses = Box::new(|_, _| false);
+        let network = Network { loses, events: Vec::new(), broadcasts: 0, claims: 0, largest: 0 };
         let latency = Duration::from_millis(1)..Duration::from_millis(10);
         let mut lab = Self(Crowd::new(1, latency, Chance::NEVER, network));
         for node in 0..nodes {
@@ -67,6 +67,13 @@ impl Lab {
 
     fn start(&mut self, id: u64, adjust: impl Fn(&mut Config)) -> usize {
         self.start_seeded(id, None, adjust)
+    }
+
+    /// Starts a process that joins through process 0.
+    fn join(&mut self, id: u64) -> usize {
+        let process = self.start(id, |_| {});
+        self.submit(process, Command::Join(vec!["0".into()]));
+        process
     }
 
     fn start_seeded(&mut self, id: u64, seed: Option<u64>, adjust: impl Fn(&mut Config)) -> usize {
@@ -86,6 +93,13 @@ impl Lab {
 
     fn lose(&mut self, loses: impl Fn(usize, usize) -> bool + 'static) {
         self.0.around.loses = Box::new(loses);
+    }
+
+    /// Runs with these losses for a while. Afterwards all links work.
+    fn lose_for(&mut self, duration: Duration, loses: impl Fn(usize, usize) -> bool + 'static) {
+        self.lose(loses);
+        self.0.run_for(duration);
+        self.lose(|_, _| false);
     }
 
     fn gossip(&self, process: usize) -> &Gossip {
@@ -155,9 +169,7 @@ fn a_group_works_although_all_nodes_have_the_same_seed() {
             assert!(matches!(lab.gone(process)[..], [(3, Why::Silent { .. })]), "seed {seed}, {process}");
         }
 
-        lab.lose(|from, to| from % 2 != to % 2);
-        lab.0.run_for(120 * SECOND);
-        lab.lose(|_, _| false);
+        lab.lose_for(120 * SECOND, |from, to| from % 2 != to % 2);
         lab.0.run_for(60 * SECOND);
         for process in survivors() {
             assert_eq!(lab.up(process).len(), nodes - 2, "seed {seed}, {process}");
@@ -169,9 +181,7 @@ fn a_group_works_although_all_nodes_have_the_same_seed() {
 #[test]
 pub(crate) fn a_short_outage_is_refuted() {
     let mut lab = Lab::of(8);
-    lab.lose(|from, to| from == 2 || to == 2);
-    lab.0.run_for(3 * SECOND);
-    lab.lose(|_, _| false);
+    lab.lose_for(3 * SECOND, |from, to| from == 2 || to == 2);
     lab.0.run_for(30 * SECOND);
     assert_eq!((0..8).flat_map(|process| lab.gone(process)).next(), None);
 }
@@ -192,10 +202,8 @@ pub(crate) fn a_paused_node_declares_no_member_dead() {
         lab.lose(|from, to| from == 3 || to == 3);
         lab.0.run_for(3 * SECOND);
         assert_eq!(lab.gossip(1).summary().suspects, 1);
-        lab.lose(|_, to| to == 1);
         lab.0.pause(1, SECOND * seconds);
-        lab.0.run_for(SECOND * seconds);
-        lab.lose(|_, _| false);
+        lab.lose_for(SECOND * seconds, |_, to| to == 1);
         lab.0.run_for(SECOND * 60);
         assert_eq!(lab.gone(1), [], "after {seconds} s");
         (0..5).for_each(|process| assert_eq!(lab.up(process).len(), 4));
@@ -229,8 +237,7 @@ pub(crate) fn a_leave_is_acknowledged_before_the_process_exits() {
 pub(crate) fn a_restarted_node_is_up_at_its_new_address() {
     let mut lab = Lab::of(5);
     lab.0.stop(1);
-    let new = lab.start(1, |_| {});
-    lab.submit(new, Command::Join(vec!["0".into()]));
+    let new = lab.join(1);
     lab.0.run_for(3 * SECOND);
     for process in [0, 2, 3, 4] {
         assert_eq!(lab.gone(process), [(1, Why::Restarted)]);
@@ -245,8 +252,7 @@ pub(crate) fn the_later_of_two_processes_with_one_id_stops() {
     // Which process yields must not depend on the random process ids.
     for id in 1..10 {
         let mut lab = Lab::of(10);
-        let double = lab.start(id, |_| {});
-        lab.submit(double, Command::Join(vec!["0".into()]));
+        let double = lab.join(id);
         lab.0.run_for(60 * SECOND);
         assert_eq!(lab.count(&Event::Replaced { by: id.to_string().into() }), 1);
         assert!(!lab.gossip(double).summary().is_member);
@@ -296,19 +302,24 @@ pub(crate) fn one_of_two_processes_with_one_id_that_join_each_other_stays() {
     }
 }
 
+/// Process 3 is frozen for `before` until its replacement starts, and for `after` beside it. Returns the replacement.
+fn replace_frozen(lab: &mut Lab, before: Duration, after: Duration) -> usize {
+    lab.0.pause(3, before + after);
+    lab.lose(|_, to| to == 3);
+    lab.0.run_for(before);
+    let new = lab.join(3);
+    lab.0.run_for(after);
+    lab.lose(|_, _| false);
+    lab.0.run_for(SECOND * 60);
+    new
+}
+
 /// The others may have declared the frozen process dead, or may still suspect it.
 #[test]
 pub(crate) fn a_frozen_process_gives_way_to_its_replacement() {
     for (before, after) in [(60, 60), (60, 0), (2, 60)] {
         let mut lab = Lab::of(5);
-        lab.0.pause(3, SECOND * (before + after));
-        lab.lose(|_, to| to == 3);
-        lab.0.run_for(SECOND * before);
-        let new = lab.start(3, |_| {});
-        lab.submit(new, Command::Join(vec!["0".into()]));
-        lab.0.run_for(SECOND * after);
-        lab.lose(|_, _| false);
-        lab.0.run_for(SECOND * 60);
+        let new = replace_frozen(&mut lab, SECOND * before, SECOND * after);
         assert!(lab.gossip(new).summary().is_member, "frozen for {before} + {after} s");
         assert_eq!(lab.count(&Event::Replaced { by: new.to_string().into() }), 1);
         lab.0.stop(3);
@@ -326,14 +337,7 @@ pub(crate) fn one_of_two_processes_with_one_id_stays() {
         let before = rng.span(Duration::ZERO..40 * SECOND);
         let after = rng.span(Duration::ZERO..40 * SECOND);
         let mut lab = Lab::of(5);
-        lab.0.pause(3, before + after);
-        lab.lose(|_, to| to == 3);
-        lab.0.run_for(before);
-        let new = lab.start(3, |_| {});
-        lab.submit(new, Command::Join(vec!["0".into()]));
-        lab.0.run_for(after);
-        lab.lose(|_, _| false);
-        lab.0.run_for(SECOND * 60);
+        let new = replace_frozen(&mut lab, before, after);
         let stay = [3, new].map(|process| lab.gossip(process).summary().is_member);
         assert_ne!(stay[0], stay[1], "frozen for {before:?}, and for {after:?} beside the new one");
         lab.0.around.events.clear();
@@ -351,8 +355,7 @@ pub(crate) fn the_addresses_that_a_caller_has_given_outlast_all_others() {
     let member = lab.start(9, |config| config.forget_after = 10 * SECOND);
     lab.submit(member, Command::Join(vec![given.to_string().into(), "0".into()]));
     for id in 10..250 {
-        let guest = lab.start(id, |_| {});
-        lab.submit(guest, Command::Join(vec!["0".into()]));
+        let guest = lab.join(id);
         lab.0.run_for(SECOND);
         lab.0.stop(guest);
     }
@@ -375,8 +378,7 @@ pub(crate) fn a_joining_node_learns_only_of_live_members() {
     (20..40).for_each(|process| lab.0.stop(process));
     lab.0.run_for(60 * SECOND);
     assert_eq!(lab.gossip(0).summary().gone, 20);
-    let new = lab.start(50, |_| {});
-    lab.submit(new, Command::Join(vec!["0".into()]));
+    let new = lab.join(50);
     lab.0.run_for(60 * SECOND);
     assert_eq!((lab.up(new).len(), lab.gossip(new).summary().gone), (20, 0));
 }
@@ -392,10 +394,8 @@ pub(crate) fn the_last_member_soon_knows_that_it_is_alone() {
 #[test]
 pub(crate) fn a_healed_partition_causes_no_false_positives() {
     let mut lab = Lab::of(40);
-    lab.lose(|from, to| from % 2 != to % 2);
-    lab.0.run_for(60 * SECOND);
+    lab.lose_for(60 * SECOND, |from, to| from % 2 != to % 2);
     assert_eq!(lab.up(0).len(), 19);
-    lab.lose(|_, _| false);
     lab.0.around.events.clear();
     lab.0.run_for(60 * SECOND);
     (0..40).for_each(|process| assert_eq!((lab.up(process).len(), lab.gone(process)), (39, vec![])));
@@ -405,8 +405,7 @@ pub(crate) fn a_healed_partition_causes_no_false_positives() {
 pub(crate) fn a_joining_node_soon_knows_all_members() {
     let members = if depth::is_full() { 100 } else { 30 };
     let mut lab = Lab::of(members);
-    let new = lab.start(100, |_| {});
-    lab.submit(new, Command::Join(vec!["0".into()]));
+    let new = lab.join(100);
     lab.0.run_for(SECOND);
     assert_eq!(lab.up(new).len(), members);
 }
@@ -416,11 +415,9 @@ pub(crate) fn halves_that_have_forgotten_each_other_meet_again() {
     // The full tier keeps the default, 24 hours.
     let hour = if depth::is_full() { 3_600 * SECOND } else { 15 * SECOND };
     let mut lab = Lab::with(8, |config| config.forget_after = 24 * hour);
-    lab.lose(|from, to| from % 2 != to % 2);
-    lab.0.run_for(30 * hour);
+    lab.lose_for(30 * hour, |from, to| from % 2 != to % 2);
     assert_eq!(lab.up(0), [2, 4, 6].map(NodeId).into());
     assert_eq!(lab.gossip(0).summary().gone, 0, "forgotten");
-    lab.lose(|_, _| false);
     lab.0.around.events.clear();
     lab.0.run_for(120 * SECOND);
     (0..8).for_each(|process| assert_eq!((lab.up(process).len(), lab.gone(process)), (7, vec![])));
@@ -434,15 +431,13 @@ pub(crate) fn state_that_exceeds_a_datagram_is_delivered() {
         lab.submit(2, Command::Set { key: key.to_string().into(), value: Some(value(key)) });
     }
     lab.0.run_for(30 * SECOND);
-    let late = lab.start(9, |_| {});
-    lab.submit(late, Command::Join(vec!["0".into()]));
+    let late = lab.join(9);
     lab.0.run_for(30 * SECOND);
     for process in [0, 1, 3, late] {
         let gossip = lab.gossip(process);
         assert_eq!(gossip.published(NodeId(2)).count(), 60);
-        assert!(
-            (0..60).all(|key| gossip.published(NodeId(2)).any(|(_, published)| *published == value(key)))
-        );
+        let has_value = |key| gossip.published(NodeId(2)).any(|(_, published)| *published == value(key));
+        assert!((0..60).all(has_value));
     }
     let command = Command::Set { key: "full".into(), value: Some(Bytes::from(vec![0; 60_000])) };
     let tag = lab.submit(2, command.clone());
@@ -454,12 +449,12 @@ pub(crate) fn state_that_exceeds_a_datagram_is_delivered() {
 pub(crate) fn a_broadcast_takes_one_message_per_member() {
     let others = if depth::is_full() { 99 } else { 29 };
     let mut lab = Lab::of(others + 1);
-    lab.0.around.tells = 0;
+    lab.0.around.broadcasts = 0;
     let tag = lab.submit(7, Command::Tell("hello".into()));
     lab.0.run_for(5 * SECOND);
     assert_eq!(lab.count(&Event::Done { tag }), 1);
     assert_eq!(lab.count(&Event::Told { from: NodeId(7), message: "hello".into() }), others);
-    assert_eq!(lab.0.around.tells, others, "one message for each member");
+    assert_eq!(lab.0.around.broadcasts, others, "one message for each member");
 }
 
 /// Node 0 broadcasts ten messages. Returns the number of deliveries when all commands have completed.
@@ -498,8 +493,7 @@ pub(crate) fn a_broadcast_reaches_old_members_while_others_join() {
     for (old, new) in [(3, 1), (3, 3), if depth::is_full() { (100, 20) } else { (20, 4) }] {
         let mut lab = Lab::of(old);
         for id in 0..new {
-            let process = lab.start(200 + id, |_| {});
-            lab.submit(process, Command::Join(vec!["0".into()]));
+            lab.join(200 + id);
         }
         let others = lab.0.processes() - 1;
         while lab.up(0).len() < others {

@@ -13,6 +13,7 @@ mod tests {
     pub(crate) mod broadcasts;
     pub(crate) mod churn;
     pub(crate) mod deployments;
+    pub(crate) mod driver;
     pub(crate) mod embedding;
     pub(crate) mod expiry;
     pub(crate) mod fleet;

@@ -161,11 +161,8 @@ impl Cluster {
     pub(super) fn rest(&mut self) {
         let end = self.lab.now() + Duration::from_secs(300);
         while let Some(id) = self.oracles.keys().find(|id| !self.is_at_rest(**id)) {
-            assert!(
-                self.lab.now() < end,
-                "the group does not come to rest: {:?}",
-                self.member(*id).map(Gossip::summary)
-            );
+            let summary = self.member(*id).map(Gossip::summary);
+            assert!(self.lab.now() < end, "the group does not come to rest: {summary:?}");
             self.run(1_000);
         }
     }

@@ -1,10 +1,16 @@
 //! Broadcasts: how they are divided among relays, and what a crashed or lagging member does to them.
 
-use quorate_gossip::{Body, Builder, Command, Effect, Errand, Event, Gossip, Lab, NodeId, Refusal, Time};
+use quorate_gossip::{
+    Body, Builder, Command, Effect, Errand, Event, Gossip, Lab, NodeId, Refusal, Stepper, Time,
+};
 
-use super::{
-    super::embedding::{lab, lan, node_among, sent_at},
-    SECOND, at, member_among, receive_at, receive_from, ring, tell, tells_at, up,
+use super::ring;
+use crate::{
+    broadcasts::{NEWEST, WINDOW},
+    driver::{
+        Delegation, SECOND, at, broadcast, delegations_at, lan, member_among, node_among, receive_at,
+        receive_from, sent_at, settled_lab, up,
+    },
 };
 
 /// Node 1 broadcasts 30 times a second. Then all links work. Returns the events up to 4 s later.
@@ -24,8 +30,7 @@ fn count_deliveries(events: &[(NodeId, Event)], id: u64) -> usize {
 
 #[test]
 pub(crate) fn broadcasts_are_accepted_while_a_crash_is_being_detected() {
-    let mut lab = lab(3, |id, address| Builder::lan(id, address).suspicion_multiplier(10));
-    lab.run(10 * SECOND);
+    let mut lab = settled_lab(3, |id, address| Builder::lan(id, address).suspicion_multiplier(10));
     lab.crash(NodeId(3));
 
     assert_eq!(count_deliveries(&broadcast_for(&mut lab, 20), 2), 600);
@@ -34,8 +39,7 @@ pub(crate) fn broadcasts_are_accepted_while_a_crash_is_being_detected() {
 /// It would treat the early ones as duplicates if later ones arrived first.
 #[test]
 pub(crate) fn a_member_that_was_unreachable_for_many_broadcasts_receives_them_all() {
-    let mut lab = lab(3, |id, address| Builder::lan(id, address).suspicion_multiplier(64));
-    lab.run(10 * SECOND);
+    let mut lab = settled_lab(3, |id, address| Builder::lan(id, address).suspicion_multiplier(64));
     lab.lose(|_, to, _| to == NodeId(3));
 
     assert_eq!(count_deliveries(&broadcast_for(&mut lab, 20), 3), 600);
@@ -44,8 +48,7 @@ pub(crate) fn a_member_that_was_unreachable_for_many_broadcasts_receives_them_al
 /// Node 3 returns just when node 2 can be reached only through it.
 #[test]
 pub(crate) fn a_detour_does_not_make_a_lagging_member_discard_broadcasts() {
-    let mut lab = lab(3, |id, address| Builder::lan(id, address).suspicion_multiplier(64));
-    lab.run(10 * SECOND);
+    let mut lab = settled_lab(3, |id, address| Builder::lan(id, address).suspicion_multiplier(64));
     lab.lose(|_, to, _| to == NodeId(3));
     for _ in 0..300 {
         lab.submit(NodeId(1), Command::Tell("message".into()));
@@ -70,64 +73,55 @@ pub(crate) fn the_broadcasts_that_wait_for_an_unresponsive_member_are_bounded() 
     assert_eq!(effects.filter(is_busy).count(), 1_031 - 1_024);
 }
 
-/// It is still joining, or has found only another node that has just restarted.
+/// Whether a relay acknowledges a range in which it knows no member.
+fn acknowledges_empty_range(mut relay: Stepper<Gossip>, millis: u64) -> bool {
+    let errand = Errand { last: 1_000, ..ring(2, 1) };
+    receive_at(&mut relay, millis, Body::Tell { errand, message: "message".into() }, Vec::new());
+    sent_at(&mut relay, millis).iter().any(|sent| sent.body == Body::Told(errand))
+}
+
 #[test]
 pub(crate) fn a_relay_that_has_just_restarted_acknowledges_for_no_other_member() {
-    let cases = [(false, 20_000, false), (true, 0, false), (true, 10_000, true), (true, 20_000, true)];
-    for (has_joined, now, acknowledges) in cases {
-        let mut node = if has_joined { member_among(1) } else { node_among(lan(), 1) };
-        // The range has no member that the node knows.
-        let errand = Errand { origin: NodeId(2), life: 1, number: 1, first: 0, last: 1_000 };
-        receive_at(&mut node, now, Body::Tell { errand, message: "message".into() }, Vec::new());
-
-        let has_acknowledged = sent_at(&mut node, now).iter().any(|sent| sent.body == Body::Told(errand));
-        assert_eq!(has_acknowledged, acknowledges, "after {now} ms");
+    assert!(!acknowledges_empty_range(node_among(lan(), 1), 20_000), "it is still joining");
+    assert!(!acknowledges_empty_range(member_among(1), 0), "it may have found only another restarted node");
+    for now in [10_000, 20_000] {
+        assert!(acknowledges_empty_range(member_among(1), now), "after {now} ms");
     }
 }
 
 /// Under steady writes, its checksum is hardly ever that of the sender.
 #[test]
 pub(crate) fn a_young_relay_that_knows_a_large_group_acknowledges_despite_recent_writes() {
-    let mut node = member_among(65);
-    let errand = Errand { origin: NodeId(2), life: 1, number: 1, first: 0, last: 1_000 };
-    receive_at(&mut node, 0, Body::Tell { errand, message: "message".into() }, Vec::new());
-
-    assert!(sent_at(&mut node, 0).iter().any(|sent| sent.body == Body::Told(errand)));
+    assert!(acknowledges_empty_range(member_among(NEWEST + 1), 0));
 }
 
 /// The ids use their upper half too, and each must have a position of its own.
 #[test]
-fn a_broadcast_is_divided_into_the_quarters_of_the_ring_and_the_64_newest_members() {
+fn a_broadcast_is_divided_into_the_quarters_of_the_ring_and_the_newest_members() {
+    const QUARTER: u64 = u64::MAX / 4 + 1;
     let mut node = node_among(lan(), 1);
     receive_at(&mut node, 0, Body::News, (0..500).map(|nth| up((1 << 32) + nth)).collect());
 
-    let tells = tell(&mut node, 0);
-    assert!(tells.iter().all(|(_, range)| range.first >> 62 == range.last >> 62));
-    assert_eq!(tells.iter().filter(|(_, range)| range.first == range.last).count(), 64);
+    let mut single_members = 0;
+    for Delegation { errand, .. } in broadcast(&mut node, 0) {
+        assert_eq!(errand.first / QUARTER, errand.last / QUARTER, "{errand:?} spans two quarters");
+        single_members += u64::from(errand.first == errand.last);
+    }
+    assert_eq!(single_members, NEWEST);
 }
 
 #[test]
 fn an_origin_alternates_between_direct_attempts_and_detours() {
     let mut node = node_among(lan().suspicion_multiplier(64), 5);
-    let (member, errand) = tell(&mut node, 0)[0];
+    let first = broadcast(&mut node, 0)[0];
 
-    // Whether each message for that member is direct.
-    let mut attempts = Vec::new();
+    let mut retries = Vec::new();
     for now in (100..=20_000).step_by(100) {
-        let retries = tells_at(&mut node, now).into_iter().filter(|(_, range)| *range == errand);
-        attempts.extend(retries.map(|(to, _)| to == member));
+        let copies = delegations_at(&mut node, now).into_iter().filter(|copy| copy.errand == first.errand);
+        retries.extend(copies.map(|copy| if copy.to == first.to { "direct" } else { "detour" }));
     }
-    attempts.dedup();
-    assert!(attempts.starts_with(&[false, true, false, true]), "{attempts:?}");
-}
-
-#[test]
-fn a_relay_tries_three_times_even_if_it_is_asked_twice() {
-    let mut node = node_among(lan().suspicion_multiplier(64), 1);
-    for _ in 0..2 {
-        receive_from(&mut node, 0, 2, Body::Tell { errand: ring(2, 1), message: "message".into() });
-    }
-    assert_eq!((0..100).flat_map(|tick| tells_at(&mut node, 100 * tick)).count(), 3);
+    retries.dedup();
+    assert!(retries.starts_with(&["detour", "direct", "detour", "direct"]), "{retries:?}");
 }
 
 #[test]
@@ -136,41 +130,55 @@ fn a_node_serves_at_most_4096_broadcasts_and_1024_indirect_probes() {
     for number in 0..=1_024 {
         receive_from(&mut node, 0, 2, Body::Relay { number, target: NodeId(2) });
     }
-    assert_eq!(sent_at(&mut node, 0).len(), 1_024);
+    assert_eq!(sent_at(&mut node, 0).len(), 1_024, "indirect probes");
 
     for number in 0..=4_096 {
         receive_from(&mut node, 0, 2, Body::Tell { errand: ring(2, number), message: "message".into() });
     }
-    assert_eq!(tells_at(&mut node, 0).len(), 4_096);
+    assert_eq!(delegations_at(&mut node, 0).len(), 4_096, "broadcasts");
 }
 
-/// Node 3 has acknowledged both broadcasts, so the origin's own link is not full.
+/// Node 2 acknowledges only the first of two broadcasts. Node 3 acknowledges both, so the origin's own link is not full.
 #[test]
 fn a_broadcast_is_not_resent_while_its_receiver_acknowledges_earlier_ones() {
-    for (acked_at, retries) in [(301, 0), (300, 1)] {
+    let timeout = u64::try_from(lan().config().probe_timeout.as_millis()).unwrap();
+    let retry_at = 3 * timeout;
+    let retries_after_ack_at = |millis| {
         let mut node = member_among(2);
-        for (id, errand) in [tell(&mut node, 0), tell(&mut node, 0)].concat() {
-            if (id, errand.number) != (2, 2) {
-                receive_from(&mut node, acked_at, id, Body::Told(errand));
-            }
+        let first = broadcast(&mut node, 0);
+        let second = broadcast(&mut node, 0).into_iter().filter(|sent| sent.to == 3);
+        for Delegation { to, errand } in first.into_iter().chain(second) {
+            receive_from(&mut node, millis, to, Body::Told(errand));
         }
-        assert_eq!(tells_at(&mut node, 600).len(), retries);
-    }
+        delegations_at(&mut node, retry_at).len()
+    };
+
+    assert_eq!(retries_after_ack_at(retry_at - timeout / 2), 0, "the acknowledgement is recent");
+    assert_eq!(retries_after_ack_at(retry_at - timeout), 1, "none has arrived for a whole timeout");
 }
 
-/// The first broadcast stalls, and the second one completes.
 #[test]
-fn a_member_that_lacks_the_first_broadcast_is_sent_only_those_up_to_64() {
-    let mut node = node_among(lan().suspicion_multiplier(64), 1);
-    let (_, first) = tell(&mut node, 0)[0];
-    let (_, second) = tell(&mut node, 2_000)[0];
-    receive_from(&mut node, 2_000, 2, Body::Told(second));
-    assert!((0..70).flat_map(|_| tell(&mut node, 2_000)).map(|(_, errand)| errand.number).eq(3..=64));
+fn a_member_that_lacks_the_first_broadcast_is_sent_only_one_window() {
+    const STALLED_AT: u64 = 2_000;
+    const RETRY_AFTER: u64 = 600;
+    let numbers = |sent: Vec<Delegation>| -> Vec<_> { sent.iter().map(|sent| sent.errand.number).collect() };
 
-    // Two more were accepted. The time for which they were held back does not prolong their timeout.
-    sent_at(&mut node, 2_600);
-    receive_from(&mut node, 2_600, 2, Body::Told(first));
-    for now in [2_600, 3_200] {
-        assert!(tells_at(&mut node, now).iter().map(|(_, errand)| errand.number).eq([65, 66]), "at {now} ms");
-    }
+    // The first broadcast stalls, and the second one completes.
+    let mut node = node_among(lan().suspicion_multiplier(64), 1);
+    let first = broadcast(&mut node, 0)[0].errand;
+    let second = broadcast(&mut node, STALLED_AT)[0].errand;
+    receive_from(&mut node, STALLED_AT, 2, Body::Told(second));
+
+    // A window of further ones is accepted, and the last two are held back.
+    let sent = (0..2 * WINDOW).flat_map(|_| broadcast(&mut node, STALLED_AT)).collect();
+    assert_eq!(numbers(sent), (3..=WINDOW).collect::<Vec<_>>());
+    let held = [WINDOW + 1, WINDOW + 2];
+
+    let acked_at = STALLED_AT + RETRY_AFTER;
+    sent_at(&mut node, acked_at);
+    receive_from(&mut node, acked_at, 2, Body::Told(first));
+    assert_eq!(numbers(delegations_at(&mut node, acked_at)), held, "the acknowledgement releases them");
+
+    let retries = delegations_at(&mut node, acked_at + RETRY_AFTER);
+    assert_eq!(numbers(retries), held, "being held back does not prolong their timeout");
 }

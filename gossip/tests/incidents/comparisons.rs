@@ -2,12 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use quorate_gossip::{Body, Gossip, Message, NodeId, Status, Stepper};
+use quorate_gossip::{Body, Gossip, Message, Status, Stepper};
 
-use super::{
-    super::embedding::{lan, node_among, sent_at},
-    member_among, receive_at, receive_from, up, with_status,
-};
+use super::with_status;
+use crate::driver::{lan, member_among, node_among, receive_at, receive_from, sent_at, up};
 
 #[test]
 pub(crate) fn a_joining_node_gets_all_members_in_one_response_after_many_departures() {
@@ -49,20 +47,23 @@ fn a_node_keeps_joining_while_its_comparisons_get_no_response() {
     for second in 1..10 {
         receive_at(&mut node, 1_000 * second, Body::News, Vec::new());
     }
-    assert_eq!(node.machine().summary().counters.comparisons, 10);
+    assert_eq!(node.machine().summary().counters.comparisons, 10, "one in each second");
     assert_eq!(node.machine().summary().version.number, 0, "the end of joining raises the version");
 }
 
 #[test]
 fn a_member_compares_tables_immediately_only_if_no_update_is_spreading() {
-    for (claims, comparisons) in [(vec![], 2), (vec![up(2)], 1)] {
+    let compares_after = |updates| {
         let mut node = member_among(1);
         for now in [200, 400, 600, 800] {
-            sent_at(&mut node, now);
+            sent_at(&mut node, now); // its own updates end
         }
-        receive_at(&mut node, 1_000, Body::News, claims);
-        assert_eq!(node.machine().summary().counters.comparisons, comparisons);
-    }
+        receive_at(&mut node, 1_000, Body::News, updates);
+        sent_at(&mut node, 1_000).iter().any(|message| matches!(message.body, Body::Compare(_)))
+    };
+
+    assert!(compares_after(Vec::new()), "a message without updates");
+    assert!(!compares_after(vec![up(2)]), "a message with an update");
 }
 
 /// The node's response to a comparison with these checksums.
@@ -91,20 +92,19 @@ fn a_large_table_is_truncated_and_only_the_last_message_says_so() {
     let truncated_at = response.iter().position(|message| message.body == Body::Compared { more: true });
     assert_eq!(truncated_at, Some(response.len() - 1));
 
-    let without_departed = compare(&mut node, vec![0; 64]);
-    assert!(
-        without_departed.len() < response.len(),
-        "a node that lists no member need not learn who has left"
-    );
+    let for_empty_table = compare(&mut node, vec![0; 64]);
+    assert!(for_empty_table.len() < response.len(), "a node without members need not learn who has left");
 }
 
 #[test]
 fn about_half_of_the_comparisons_report_the_latest_departure_first() {
+    let latest = with_status(99, Status::Left);
     let mut node = member_among(1);
     receive_at(&mut node, 0, Body::News, (100..150).map(|id| with_status(id, Status::Left)).collect());
-    receive_at(&mut node, 1, Body::News, vec![with_status(99, Status::Left)]);
+    receive_at(&mut node, 1, Body::News, vec![latest.clone()]);
 
     // The two live members precede all departed ones.
     let firsts = (0..60).map(|_| compare(&mut node, vec![1; 64])[0].claims[2].node);
-    assert!((15..45).contains(&firsts.filter(|id| *id == NodeId(99)).count()));
+    let count = firsts.filter(|id| *id == latest.node).count();
+    assert!((15..45).contains(&count), "{count} of 60 comparisons");
 }

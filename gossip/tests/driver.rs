@@ -1,0 +1,158 @@
+//! Runs one node whose peers the test plays, or a group in a lab. Times are in milliseconds since the start.
+
+use core::time::Duration;
+use std::{cell::Cell, rc::Rc};
+
+use quorate_gossip::{
+    Body, Builder, Claim, Command, Effect, Errand, Event, Gossip, Lab, Message, NodeId, Status, Stepper,
+    Time, Version,
+};
+
+pub(crate) const SECOND: Duration = Duration::from_secs(1);
+
+pub(crate) const fn ms(millis: u64) -> Duration {
+    Duration::from_millis(millis)
+}
+
+pub(crate) fn at(millis: u64) -> Time {
+    Time::ZERO + ms(millis)
+}
+
+pub(crate) fn claim(id: u64, number: u64, address: &str) -> Claim {
+    let version = Version { number, life: 1 };
+    let address = address.to_owned().into();
+    Claim { node: NodeId(id), version, status: Status::Up, by: NodeId(0), keys: 0, address }
+}
+
+pub(crate) fn up(id: u64) -> Claim {
+    claim(id, 0, "address")
+}
+
+pub(crate) fn lan() -> Builder {
+    Builder::lan(NodeId(1), "1")
+}
+
+pub(crate) fn lone_node(seed: u64) -> Stepper<Gossip> {
+    Stepper::new(lan().start(seed, Time::ZERO).expect("valid settings"))
+}
+
+/// A node that knows `others` members, none of which ever responds. It has no updates to gossip.
+pub(crate) fn node_among(builder: Builder, others: u64) -> Stepper<Gossip> {
+    let mut node = Stepper::new(builder.start(1, Time::ZERO).expect("valid settings"));
+    let claims = (2..2 + others).map(up).collect();
+    receive_at(&mut node, 0, Body::Compared { more: false }, claims);
+    node
+}
+
+/// A node that has finished joining a group with this many other members.
+pub(crate) fn member_among(others: u64) -> Stepper<Gossip> {
+    let mut node = node_among(lan(), others);
+    agree_at(&mut node, 0);
+    sent_at(&mut node, 0);
+    node
+}
+
+pub(crate) fn receive(node: &mut Stepper<Gossip>, sender: Claim, body: Body, claims: Vec<Claim>) {
+    node.receive(Time::ZERO, sender.node, Message { sender, sum: 0, body, claims });
+}
+
+/// Delivers a message from node 2, whose checksum differs.
+pub(crate) fn receive_at(node: &mut Stepper<Gossip>, millis: u64, body: Body, claims: Vec<Claim>) {
+    node.receive(at(millis), NodeId(2), Message { sender: up(2), sum: 0, body, claims });
+}
+
+/// Delivers a message from a member that has the same table.
+pub(crate) fn receive_from(node: &mut Stepper<Gossip>, millis: u64, id: u64, body: Body) {
+    let sum = node.machine().summary().sum;
+    node.receive(at(millis), NodeId(id), Message { sender: up(id), sum, body, claims: Vec::new() });
+}
+
+/// Delivers a message from node 2 with the node's own checksum.
+pub(crate) fn agree_at(node: &mut Stepper<Gossip>, millis: u64) {
+    receive_from(node, millis, 2, Body::News);
+}
+
+/// The messages that the node sends at this time, with their receivers.
+pub(crate) fn sent_to(node: &mut Stepper<Gossip>, millis: u64) -> Vec<(u64, Message)> {
+    let send = |effect| if let Effect::Send { to, message } = effect { Some((to.0, message)) } else { None };
+    core::iter::from_fn(|| node.poll(at(millis))).filter_map(send).collect()
+}
+
+pub(crate) fn sent_at(node: &mut Stepper<Gossip>, millis: u64) -> Vec<Message> {
+    sent_to(node, millis).into_iter().map(|(_, message)| message).collect()
+}
+
+/// A message of a broadcast: its receiver, and the range to which that must deliver it.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(crate) struct Delegation {
+    pub(crate) to: u64,
+    pub(crate) errand: Errand,
+}
+
+pub(crate) fn delegations_at(node: &mut Stepper<Gossip>, millis: u64) -> Vec<Delegation> {
+    let mut delegations = Vec::new();
+    for (to, message) in sent_to(node, millis) {
+        if let Body::Tell { errand, .. } = message.body {
+            delegations.push(Delegation { to, errand });
+        }
+    }
+    delegations
+}
+
+/// Starts a broadcast, and returns the messages that are sent for it immediately.
+pub(crate) fn broadcast(node: &mut Stepper<Gossip>, millis: u64) -> Vec<Delegation> {
+    sent_at(node, millis);
+    node.submit(at(millis), Command::Tell("message".into()));
+    delegations_at(node, millis)
+}
+
+/// Delivers an acknowledgement from a member whose checksum differs.
+pub(crate) fn acknowledge(node: &mut Stepper<Gossip>, millis: u64, Delegation { to, errand }: Delegation) {
+    let ack = Message { sender: up(to), sum: 0, body: Body::Told(errand), claims: Vec::new() };
+    node.receive(at(millis), NodeId(to), ack);
+}
+
+/// In a lab, an address is the id of its node.
+pub(crate) fn resolve(event: &Event) -> Option<(NodeId, NodeId)> {
+    let Event::Contact { id, address } = event else { return None };
+    Some((*id, String::from_utf8_lossy(address).parse().ok()?))
+}
+
+/// A lab whose nodes have all submitted a `Join` of node 1.
+pub(crate) fn lab(nodes: u64, builder: impl Fn(NodeId, String) -> Builder) -> Lab<Gossip> {
+    let mut lab = Lab::new();
+    lab.resolve(resolve);
+    for id in (1..=nodes).map(NodeId) {
+        lab.start_with(id, |(), seed, now| builder(id, id.to_string()).start(seed, now)).expect("valid");
+        lab.submit(id, Command::Join(vec!["n1".into()]));
+    }
+    lab
+}
+
+/// A [`lab`] whose nodes have had time to join.
+pub(crate) fn settled_lab(nodes: u64, builder: impl Fn(NodeId, String) -> Builder) -> Lab<Gossip> {
+    let mut lab = lab(nodes, builder);
+    lab.run(10 * SECOND);
+    lab
+}
+
+/// Starts or restarts a node of a [`lab`] with the LAN preset, and joins node 1.
+pub(crate) fn start(lab: &mut Lab<Gossip>, id: u64) {
+    let id = NodeId(id);
+    lab.start_with(id, |(), seed, now| Builder::lan(id, id.to_string()).start(seed, now)).expect("valid");
+    lab.submit(id, Command::Join(vec!["n1".into()]));
+}
+
+/// Adds up `weight(sender, message)` for the messages that are sent from now on.
+pub(crate) fn count_messages(
+    lab: &mut Lab<Gossip>,
+    weight: impl Fn(NodeId, &Message) -> usize + 'static,
+) -> Rc<Cell<usize>> {
+    let count = Rc::new(Cell::new(0));
+    let shared = Rc::clone(&count);
+    lab.lose(move |from, _, message| {
+        shared.set(shared.get() + weight(from, message));
+        false
+    });
+    count
+}
