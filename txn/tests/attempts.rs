@@ -64,8 +64,7 @@ fn restarted_with_two_stuck_compensations() -> Driver {
         driver.complete(step);
     }
     for step in ["pay", "bus", "guide"] {
-        driver.report(step, Report::Failed);
-        driver.sync();
+        driver.report_and_sync(step, Report::Failed);
     }
     assert_eq!(driver.node.machine().stuck().count(), 2);
 
@@ -138,8 +137,7 @@ pub(crate) fn an_interrupted_attempt_is_not_a_failed_one() {
         driver.restart();
     }
 
-    driver.report("stock", Report::Unknown);
-    driver.sync();
+    driver.report_and_sync("stock", Report::Unknown);
     driver.wait(Duration::from_secs(1));
     let calls: Vec<_> = driver.runs().map(|run| (run.key.undo, run.attempt)).collect();
     assert_eq!(calls, [(false, 1), (false, 2)]);
@@ -159,8 +157,7 @@ fn an_outage_writes_no_record_and_uses_no_saga_number() {
     assert_eq!(driver.node.machine().stuck().count(), 1);
     assert_eq!(driver.wal, before);
 
-    driver.submit(Command::Start { plan: "order", input: "".into() });
-    driver.sync();
+    driver.submit_and_sync(Command::Start { plan: "order", input: "".into() });
     let numbers: Vec<_> = driver.node.machine().list().map(|status| status.saga.number).collect();
     assert_eq!(numbers, [1, 2]);
 }
@@ -185,10 +182,8 @@ pub(crate) fn retries_are_spread_during_an_outage_and_after_a_restart() {
     lab.start(NODE, config).unwrap();
     serve(&mut lab, MINUTE, |run| Some(time_out(run)));
     let after = peak(&serve(&mut lab, MINUTE, |run| Some(time_out(run))));
-    assert!(
-        before <= 40 && after <= 40,
-        "{before} calls in a second before the restart, and {after} after it"
-    );
+    assert!(before <= 40, "{before} calls in a second before the restart");
+    assert!(after <= 40, "{after} calls in a second after the restart");
 }
 
 #[test]

@@ -6,7 +6,7 @@ use quorate_txn::saga::{
     executor::{Command, Failure},
 };
 
-use crate::driver::{Driver, FIRST, config, succeed};
+use crate::driver::{CANCEL, Driver, FIRST, config, succeed};
 
 fn trip() -> Config {
     let plan = Plan::new("trip").stage([Step::undoable("hotel")]);
@@ -30,8 +30,7 @@ pub(crate) fn a_cancellation_is_accepted_only_once_it_is_durable() {
 #[test]
 pub(crate) fn a_compensation_waits_for_its_running_step_and_gets_its_result() {
     let mut driver = Driver::started(trip(), "");
-    driver.cancel();
-    driver.sync();
+    driver.submit_and_sync(CANCEL);
     assert_eq!((driver.accepted(), &*driver.calls()), (1, "hotel"));
     driver.complete("hotel");
     assert_eq!(driver.runs().last().unwrap().takes.get("hotel").unwrap(), "hotel");
@@ -42,8 +41,7 @@ pub(crate) fn a_compensation_waits_for_its_running_step_and_gets_its_result() {
 #[test]
 fn a_running_step_that_times_out_is_compensated_and_not_retried() {
     let mut driver = Driver::started(trip(), "");
-    driver.cancel();
-    driver.sync();
+    driver.submit_and_sync(CANCEL);
     driver.wait(driver.config.call_timeout);
     assert_eq!(driver.calls(), "hotel -hotel");
     assert_eq!(driver.runs().last().unwrap().takes.get("hotel"), None);
@@ -53,8 +51,7 @@ fn a_running_step_that_times_out_is_compensated_and_not_retried() {
 fn a_running_step_that_fails_needs_no_compensation() {
     let mut driver = Driver::started(trip(), "");
     driver.cancel();
-    driver.report("hotel", Report::Failed);
-    driver.sync();
+    driver.report_and_sync("hotel", Report::Failed);
     assert_eq!((driver.outcome(), &*driver.calls()), (Some(Err(Failure::Cancelled)), "hotel"));
 }
 
@@ -109,8 +106,7 @@ pub(crate) fn a_queued_pivot_can_be_cancelled_unless_it_may_have_run_before_a_re
     for (restarts, expected) in [(false, None), (true, Some(Refusal::TooLate))] {
         let plan = Plan::new("order").stage([Step::pivot("pay")]);
         let mut driver = Driver::started(Config { running_max: 1, ..config(plan) }, "");
-        driver.submit(Command::Start { plan: "order", input: "".into() });
-        driver.sync();
+        driver.submit_and_sync(Command::Start { plan: "order", input: "".into() });
         if restarts {
             driver.restart();
         }

@@ -91,14 +91,10 @@ pub(crate) fn a_result_that_no_script_has_encoded_is_compensated_as_unknown() {
 
     for result in [&b""[..], b"by hand", b"\x02ok", b"\0\0"] {
         let (sender, detached) = mpsc::channel();
-        let mut driver = Driver::new(config(script.plan()));
-        driver.submit(script.begin(&7).unwrap());
-        driver.sync();
+        let mut driver = Driver::begun(config(script.plan()), script.begin(&7).unwrap());
         let zone = script.execute_now(sender.clone(), driver.runs().next().unwrap());
-        driver.submit(zone);
-        driver.sync();
-        driver.report("attach", Report::Done(result.into()));
-        driver.sync();
+        driver.submit_and_sync(zone);
+        driver.report_and_sync("attach", Report::Done(result.into()));
 
         driver.restart();
         assert!(driver.finish(|run| script.execute_now(sender.clone(), run)).is_err());
@@ -111,9 +107,8 @@ fn a_compensation_that_takes_a_result_without_the_encoding_must_be_settled() {
     let script = Script::new("vm")
         .stage([Act::undoable("zone", |_, _: Job<i8>| async { Ok((7_u8, vec![500_u32])) }, nothing)])
         .stage([Act::undoable_with_takes("attach", attach, detach).takes("zone")]);
-    let mut driver = Driver::new(Config { attempts_max: 1, ..config(script.plan()) });
-    driver.submit(script.begin(&7).unwrap());
-    driver.sync();
+    let mut driver =
+        Driver::begun(Config { attempts_max: 1, ..config(script.plan()) }, script.begin(&7).unwrap());
 
     // These bytes begin like the script's encoding.
     let key = driver.runs().next().unwrap().key;
@@ -123,14 +118,12 @@ fn a_compensation_that_takes_a_result_without_the_encoding_must_be_settled() {
 
     for _ in 0..2 {
         let command = script.execute_now(mpsc::channel().0, driver.runs().last().unwrap());
-        driver.submit(command);
-        driver.sync();
+        driver.submit_and_sync(command);
     }
     assert_eq!(driver.calls(), "zone attach -attach");
 
     let key = driver.node.machine().stuck().next().unwrap();
-    driver.submit(Command::Settle { key });
-    driver.sync();
+    driver.submit_and_sync(Command::Settle { key });
     assert_eq!(driver.calls(), "zone attach -attach -zone");
 }
 

@@ -79,10 +79,8 @@ fn transactions_have_the_textbook_costs() {
         forced[0] = 0;
         forced[n] = 0;
         assert_eq!(run(&votes), (Cost { messages: 3 * n - 1, forced }, Outcome::Abort));
-        assert_eq!(
-            run(&vec![ReadOnly; n]),
-            (Cost { messages: 2 * n, forced: vec![0; n + 1] }, Outcome::Commit)
-        );
+        let read_only = Cost { messages: 2 * n, forced: vec![0; n + 1] };
+        assert_eq!(run(&vec![ReadOnly; n]), (read_only, Outcome::Commit));
     }
     // A single participant decides alone, and no other node records that.
     assert_eq!(run(&[Yes]), (Cost { messages: 2, forced: vec![0, 1] }, Outcome::Commit));

@@ -1,8 +1,6 @@
 //! A new version of a script recovers the sagas of the old one.
 
-use quorate_txn::saga::{
-    Act, Job, NotDone, Plan, Record, RecoverError, Refusal, Report, Script, Step, executor::Command,
-};
+use quorate_txn::saga::{Act, Job, NotDone, Plan, Record, RecoverError, Refusal, Report, Script, Step};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
 use crate::driver::{Driver, FIRST, config};
@@ -49,9 +47,8 @@ fn script<I: Value, R: Value>(is_indexed: bool) -> Script<(), I> {
 /// The WAL of a saga whose input and first result are an `Order`.
 fn wal(is_indexed: bool) -> Vec<Record> {
     let script = script::<Order, Order>(is_indexed);
-    let mut driver = Driver::new(config(script.plan()));
-    driver.submit(script.begin(&Order { id: 17, cents: 250 }).expect("it can be stored"));
-    driver.sync();
+    let start = script.begin(&Order { id: 17, cents: 250 }).expect("it can be stored");
+    let mut driver = Driver::begun(config(script.plan()), start);
 
     let report = script.execute_now((), driver.runs().next().expect("a call"));
     driver.submit(report);
@@ -117,11 +114,8 @@ fn the_types_of_ended_sagas_may_change() {
 #[test]
 pub(crate) fn values_that_no_script_has_encoded_do_not_prevent_a_start() {
     for result in ["", "done by hand"] {
-        let mut driver = Driver::new(config(script::<Order, Order>(false).plan()));
-        driver.submit(Command::Start { plan: "order", input: "raw bytes".into() });
-        driver.sync();
-        driver.report("stock", Report::Done(result.into()));
-        driver.sync();
+        let mut driver = Driver::started(config(script::<Order, Order>(false).plan()), "raw bytes");
+        driver.report_and_sync("stock", Report::Done(result.into()));
 
         driver.restart();
         assert_eq!(driver.calls(), "pay");
@@ -139,9 +133,7 @@ fn a_handwritten_plan_with_the_same_steps_opens_any_values() {
 #[test]
 pub(crate) fn a_running_call_rejects_a_result_of_another_type() {
     let script = script::<Order, Order>(false);
-    let mut driver = Driver::new(config(script.plan()));
-    driver.submit(script.begin(&Order::default()).unwrap());
-    driver.sync();
+    let mut driver = Driver::begun(config(script.plan()), script.begin(&Order::default()).unwrap());
 
     let stock = driver.runs().next().unwrap().key;
     let refusal = driver.submit(script.complete(stock, "pay", &()).unwrap());

@@ -9,6 +9,7 @@ use quorate_txn::saga::{
 };
 
 pub(crate) const FIRST: Saga = Saga { node: NodeId(1), number: 1 };
+pub(crate) const CANCEL: Command = Command::Cancel { saga: FIRST };
 
 pub(crate) fn config(plan: Plan) -> Config {
     Config::new(FIRST.node, vec![plan])
@@ -33,8 +34,14 @@ impl Driver {
 
     /// With one saga that has started.
     pub(crate) fn started(config: Config, input: &'static str) -> Self {
+        let start = Command::Start { plan: config.plans[0].name(), input: input.into() };
+        Self::begun(config, start)
+    }
+
+    /// With the saga that this command starts.
+    pub(crate) fn begun(config: Config, start: Command) -> Self {
         let mut driver = Self::new(config);
-        driver.submit(Command::Start { plan: driver.config.plans[0].name(), input: input.into() });
+        assert_eq!(driver.submit(start), None);
         driver.sync();
         driver
     }
@@ -95,8 +102,13 @@ impl Driver {
         self.events[before..].iter().find_map(reason)
     }
 
+    pub(crate) fn submit_and_sync(&mut self, command: Command) {
+        self.submit(command);
+        self.sync();
+    }
+
     pub(crate) fn cancel(&mut self) -> Option<Refusal> {
-        self.submit(Command::Cancel { saga: FIRST })
+        self.submit(CANCEL)
     }
 
     /// Reports the latest call of this step.
@@ -105,10 +117,14 @@ impl Driver {
         assert_eq!(self.submit(Command::Report { key, report }), None);
     }
 
+    pub(crate) fn report_and_sync(&mut self, step: &str, report: Report) {
+        self.report(step, report);
+        self.sync();
+    }
+
     /// Reports success with the step's name as its result, and syncs.
     pub(crate) fn complete(&mut self, step: &'static str) {
-        self.report(step, Report::Done(step.into()));
-        self.sync();
+        self.report_and_sync(step, Report::Done(step.into()));
     }
 
     /// Answers the calls so far and all that follow.

@@ -9,7 +9,7 @@ use quorate_txn::saga::{
 };
 
 use crate::{
-    driver::{Driver, FIRST, config, ended, lab_with_sagas, runs, serve, succeed, time_out},
+    driver::{CANCEL, Driver, FIRST, config, ended, lab_with_sagas, runs, serve, succeed, time_out},
     policies::{APPROVAL, DAY, NODE, SECOND, order, orders_and_a_refund, seconds, wait_for_approval},
 };
 
@@ -48,8 +48,7 @@ fn the_call_after_a_wait_is_retried_while_it_has_attempts() {
     let mut driver = waiting_order(3);
     driver.wait(3 * DAY);
     for _ in 0..2 {
-        driver.report("approval", Report::Unknown);
-        driver.sync();
+        driver.report_and_sync("approval", Report::Unknown);
         driver.wait(10 * SECOND);
     }
     assert_eq!(driver.calls(), "approval approval approval -approval");
@@ -63,8 +62,7 @@ fn a_report_or_a_cancellation_ends_the_call_after_a_wait() {
         driver.wait(3 * DAY);
         assert_eq!(driver.submit(command), None);
 
-        driver.submit(Command::Pending { key: APPROVAL });
-        driver.sync();
+        driver.submit_and_sync(Command::Pending { key: APPROVAL });
         assert_eq!(driver.calls(), format!("approval approval {next}"));
     }
 }
@@ -175,14 +173,12 @@ fn waiting_order_with_one_slot() -> Driver {
 pub(crate) fn a_step_that_expires_leaves_its_slot_to_its_compensation() {
     let mut driver = waiting_order_with_one_slot();
     driver.wait(3 * DAY);
-    driver.submit(Command::Pending { key: APPROVAL });
-    driver.sync();
+    driver.submit_and_sync(Command::Pending { key: APPROVAL });
     assert_eq!(driver.calls(), "approval approval -approval");
 }
 
 fn start_refund(driver: &mut Driver) {
-    driver.submit(Command::Start { plan: "refund", input: "".into() });
-    driver.sync();
+    driver.submit_and_sync(Command::Start { plan: "refund", input: "".into() });
 }
 
 #[test]
@@ -194,8 +190,7 @@ pub(crate) fn a_late_notice_ends_a_retry_that_waits_for_a_slot() {
     driver.wait(10 * SECOND);
     assert_eq!(driver.calls(), "approval approval refund");
 
-    driver.submit(Command::Pending { key: APPROVAL });
-    driver.sync();
+    driver.submit_and_sync(Command::Pending { key: APPROVAL });
     driver.complete("refund");
     assert_eq!(driver.calls(), "approval approval refund -approval");
 }
@@ -207,8 +202,7 @@ pub(crate) fn a_duplicate_notice_does_not_replace_the_call_after_a_wait() {
     start_refund(&mut driver);
     driver.wait(SECOND);
 
-    driver.submit(Command::Pending { key: APPROVAL });
-    driver.sync();
+    driver.submit_and_sync(Command::Pending { key: APPROVAL });
     driver.complete("refund");
     assert_eq!(driver.calls(), "approval refund approval");
 }
@@ -217,8 +211,7 @@ pub(crate) fn a_duplicate_notice_does_not_replace_the_call_after_a_wait() {
 pub(crate) fn a_cancellation_waits_for_the_timeout_of_the_node_after_a_wait() {
     let mut driver = waiting_order(10);
     driver.wait(3 * DAY);
-    driver.cancel();
-    driver.sync();
+    driver.submit_and_sync(CANCEL);
     assert_eq!(driver.calls(), "approval approval");
 
     driver.wait(driver.config.call_timeout);
@@ -230,12 +223,10 @@ fn refused_after_its_wait(is_cancelled: bool) -> Driver {
     let mut driver = waiting_order(10);
     driver.wait(3 * DAY);
     if is_cancelled {
-        driver.cancel();
-        driver.sync();
+        driver.submit_and_sync(CANCEL);
     }
 
-    driver.report("approval", Report::Failed);
-    driver.sync();
+    driver.report_and_sync("approval", Report::Failed);
     driver
 }
 
@@ -255,8 +246,7 @@ pub(crate) fn a_step_that_refuses_after_its_wait_is_compensated() {
 pub(crate) fn a_step_that_is_rejected_during_its_wait_is_not_compensated() {
     let mut driver = waiting_order(10);
     driver.wait(DAY);
-    driver.report("approval", Report::Failed);
-    driver.sync();
+    driver.report_and_sync("approval", Report::Failed);
 
     assert_eq!(driver.calls(), "approval");
     assert!(matches!(driver.outcome(), Some(Err(Failure::Step { step: "approval", .. }))));
@@ -291,8 +281,7 @@ fn a_restart_forgets_that_a_wait_is_over() {
     assert_eq!(waits.outcome(), None);
 
     let mut refuses = restarted();
-    refuses.report("approval", Report::Failed);
-    refuses.sync();
+    refuses.report_and_sync("approval", Report::Failed);
     assert_eq!(refuses.calls(), "approval");
     assert!(matches!(refuses.outcome(), Some(Err(_))));
 }

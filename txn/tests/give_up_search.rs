@@ -117,10 +117,8 @@ impl Cluster {
     }
 
     fn check_outcome(&mut self, txn: Txn, outcome: Outcome) {
-        assert!(
-            outcome == Outcome::Abort || !self.voted_no.contains(&txn),
-            "{txn} commits despite a vote of no"
-        );
+        let may_commit = !self.voted_no.contains(&txn);
+        assert!(outcome == Outcome::Abort || may_commit, "{txn} commits despite a vote of no");
         assert_eq!(*self.outcomes.entry(txn).or_insert(outcome), outcome, "{txn} ends both ways");
     }
 

@@ -26,9 +26,7 @@ fn script<I: Stored, R: Stored>(result: Option<R>) -> Script<(), I> {
 /// does not start.
 fn deploy_both<I: Stored, R: Stored>(input: &impl Stored, result: impl Stored) -> Result<R, String> {
     let old = script(Some(result));
-    let mut driver = Driver::new(config(old.plan()));
-    driver.submit(old.begin(input).expect("it can be stored"));
-    driver.sync();
+    let mut driver = Driver::begun(config(old.plan()), old.begin(input).expect("it can be stored"));
     let report = old.execute_now((), driver.runs().next().expect("a call"));
     driver.submit(report);
 

@@ -27,9 +27,7 @@ fn assert_passed_on<T: Stored>(value: &T) {
     let script =
         Script::json("order").stage([quote.indexed(|_| 1)]).stage([pay.takes("quote").takes("quote")]);
 
-    let mut driver = Driver::new(config(script.plan()));
-    assert_eq!(driver.submit(script.begin(value).expect("it can be stored")), None);
-    driver.sync();
+    let mut driver = Driver::begun(config(script.plan()), script.begin(value).expect("it can be stored"));
     driver.restart();
 
     let results = driver.finish(|run| script.execute_now((), run)).expect("no step fails");
@@ -176,9 +174,7 @@ fn text_that_is_nested_too_deeply_is_rejected() {
     }
     let script = Script::json("order")
         .stage([Act::pivot("pay", |(), _: Job<()>| ready(Ok(Receipt { details: Value::Null })))]);
-    let mut driver = Driver::new(config(script.plan()));
-    driver.submit(script.begin(&()).unwrap());
-    driver.sync();
+    let mut driver = Driver::begun(config(script.plan()), script.begin(&()).unwrap());
 
     let key = driver.runs().next().unwrap().key;
     let deep = "[".repeat(5_000) + &"]".repeat(5_000);

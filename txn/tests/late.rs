@@ -3,10 +3,10 @@
 
 use core::{iter, time::Duration};
 
-use quorate_machine::{Durable, Lab, NodeId};
-use quorate_txn::commit::{
-    Body, Builder, Command, Commit, Config, Event, Image, Message, Outcome, Txn, Vote,
-};
+use quorate_machine::{Lab, NodeId};
+use quorate_txn::commit::{Body, Builder, Command, Commit, Config, Event, Message, Outcome, Txn, Vote};
+
+use super::cluster::{checkpoint, lab_of};
 
 const ASKS: NodeId = NodeId(1);
 const DECIDES: NodeId = NodeId(2);
@@ -15,9 +15,7 @@ const DOWN: NodeId = NodeId(3);
 
 /// `open_max` is the participant's.
 fn lab(open_max: usize) -> Lab<Commit> {
-    let mut lab = Lab::new();
-    lab.start(ASKS, Config::new(ASKS)).expect("an empty disk");
-    lab.start(DECIDES, Config { open_max, ..Config::new(DECIDES) }).expect("an empty disk");
+    let mut lab = lab_of([Config::new(ASKS), Config { open_max, ..Config::new(DECIDES) }]);
     events(&mut lab);
     lab
 }
@@ -46,14 +44,20 @@ fn ask(lab: &mut Lab<Commit>, request: &Message) -> Vec<Event> {
     events(lab)
 }
 
+/// Begins a transaction whose participant has yet to vote.
+fn delivered_request(lab: &mut Lab<Commit>) -> Message {
+    let request = request(lab);
+    ask(lab, &request);
+    request
+}
+
 fn vote(lab: &mut Lab<Commit>, txn: Txn, vote: Vote) -> Vec<Event> {
     lab.submit(DECIDES, Command::Vote { txn, vote });
     events(lab)
 }
 
 fn commit(lab: &mut Lab<Commit>) {
-    let request = request(lab);
-    ask(lab, &request);
+    let request = delivered_request(lab);
     let finish = Event::Finish { txn: request.txn, outcome: Outcome::Commit };
     assert!(vote(lab, request.txn, Vote::Yes).contains(&finish));
     lab.submit(DECIDES, Command::Done { txn: request.txn });
@@ -62,8 +66,7 @@ fn commit(lab: &mut Lab<Commit>) {
 
 /// Commits a transaction on the participant. Its messages are lost from now on, so the coordinator keeps waiting.
 fn commit_unnoticed(lab: &mut Lab<Commit>) {
-    let request = request(lab);
-    ask(lab, &request);
+    let request = delivered_request(lab);
 
     lab.lose(|from, _, _| from == DECIDES);
     let finish = Event::Finish { txn: request.txn, outcome: Outcome::Commit };
@@ -90,9 +93,7 @@ fn restart_coordinator_without_cooperation(lab: &mut Lab<Commit>, sync_takes: Du
 
 /// Replaces the participant's journal by a checkpoint, and starts it from that.
 fn restart_from_checkpoint(lab: &mut Lab<Commit>) -> Vec<Event> {
-    let mut image = Image::default();
-    let node = lab.node(DECIDES).expect("it runs");
-    node.checkpoint(&mut |record| Commit::absorb(&mut image, record).expect("the checkpoint can be read"));
+    let image = checkpoint(lab, DECIDES);
     lab.replace_disk(DECIDES, image);
     restart(lab, DECIDES)
 }
@@ -100,8 +101,7 @@ fn restart_from_checkpoint(lab: &mut Lab<Commit>) -> Vec<Event> {
 #[test]
 fn a_promise_survives_a_checkpoint_although_all_others_have_forgotten_it() {
     let mut lab = lab(65_536);
-    let slow = request(&mut lab);
-    ask(&mut lab, &slow);
+    let slow = delivered_request(&mut lab);
     vote(&mut lab, slow.txn, Vote::Yes); // and its effects take longer than 70 other transactions
     for _ in 0..70 {
         commit(&mut lab);
@@ -114,8 +114,7 @@ fn a_promise_survives_a_checkpoint_although_all_others_have_forgotten_it() {
 #[test]
 pub(crate) fn a_vote_for_a_forgotten_transaction_is_rejected() {
     let mut lab = lab(65_536);
-    let slow = request(&mut lab);
-    ask(&mut lab, &slow);
+    let slow = delivered_request(&mut lab);
     restart(&mut lab, ASKS);
     for _ in 0..70 {
         commit(&mut lab);
@@ -128,8 +127,7 @@ pub(crate) fn a_vote_for_a_forgotten_transaction_is_rejected() {
 #[test]
 pub(crate) fn a_no_vote_of_the_only_participant_is_final() {
     let mut lab = lab(65_536);
-    let request = request(&mut lab);
-    ask(&mut lab, &request);
+    let request = delivered_request(&mut lab);
     assert!(is_decided(&vote(&mut lab, request.txn, Vote::No), Outcome::Abort));
     restart(&mut lab, DECIDES);
     assert_eq!(ask(&mut lab, &request), []);
@@ -139,21 +137,19 @@ pub(crate) fn a_no_vote_of_the_only_participant_is_final() {
 pub(crate) fn no_node_learns_of_an_abort_that_a_crash_could_undo() {
     for votes in [true, false] {
         let mut lab = lab(65_536);
-        let request = request(&mut lab);
-        ask(&mut lab, &request);
+        let request = delivered_request(&mut lab);
         lab.delay_disk(DECIDES, Duration::MAX);
-        let mut heard = if votes { vote(&mut lab, request.txn, Vote::No) } else { Vec::new() };
+        let mut received = if votes { vote(&mut lab, request.txn, Vote::No) } else { Vec::new() };
         lab.run(Duration::from_secs(10)); // the coordinator withdraws it
-        heard.extend(ask(&mut lab, &request));
-        assert!(!heard.iter().any(|event| matches!(event, Event::Finish { .. } | Event::Decided { .. })));
+        received.extend(ask(&mut lab, &request));
+        assert!(!received.iter().any(|event| matches!(event, Event::Finish { .. } | Event::Decided { .. })));
     }
 }
 
 #[test]
 fn a_participant_that_only_reads_is_asked_once() {
     let mut lab = lab(65_536);
-    let request = request(&mut lab);
-    ask(&mut lab, &request);
+    let request = delivered_request(&mut lab);
     lab.lose(|from, _, _| from == DECIDES);
     vote(&mut lab, request.txn, Vote::ReadOnly);
     lab.lose(|_, _, _| false);
@@ -175,8 +171,7 @@ fn a_coordinator_that_participates_decides_in_time() {
 #[test]
 fn the_rejection_of_a_busy_participant_is_final() {
     let mut lab = lab(1);
-    let first = request(&mut lab);
-    ask(&mut lab, &first);
+    let first = delivered_request(&mut lab);
     let second = request(&mut lab);
     assert!(is_decided(&ask(&mut lab, &second), Outcome::Abort));
     vote(&mut lab, first.txn, Vote::No);
@@ -243,8 +238,7 @@ pub(crate) fn a_replaced_coordinator_reports_no_commit_as_aborted() {
 #[test]
 pub(crate) fn a_withdrawn_read_only_vote_is_not_reported_as_an_abort() {
     let mut lab = lab(65_536);
-    let request = request(&mut lab);
-    ask(&mut lab, &request);
+    let request = delivered_request(&mut lab);
 
     // The vote and the retransmitted requests are lost, so the coordinator withdraws the transaction.
     lab.lose(|from, _, _| from == DECIDES);

@@ -2,8 +2,10 @@
 
 use core::time::Duration;
 
-use quorate_machine::{Durable, Lab, NodeId};
-use quorate_txn::commit::{Body, Command, Commit, Config, Event, Image, Message, Outcome, Vote};
+use quorate_machine::{Lab, NodeId};
+use quorate_txn::commit::{Body, Commit, Config, Event, Message, Outcome};
+
+use super::cluster::{begin_with, checkpoint, comply, lab_of};
 
 const BEGINS: NodeId = NodeId(1);
 const STAYS: NodeId = NodeId(2);
@@ -11,14 +13,12 @@ const IS_LOST: NodeId = NodeId(3);
 
 /// Returns the outcome, `None` if it is open or rejected.
 fn transact(lab: &mut Lab<Commit>, nodes: &[NodeId]) -> Option<Outcome> {
-    lab.submit(BEGINS, Command::Begin { shares: nodes.iter().map(|id| (*id, "".into())).collect() });
+    lab.submit(BEGINS, begin_with(nodes));
     let mut decided = None;
     while let Some((id, event)) = lab.next_event(Duration::from_secs(10)) {
-        match event {
-            Event::Prepare { txn, .. } => _ = lab.submit(id, Command::Vote { txn, vote: Vote::Yes }),
-            Event::Finish { txn, .. } => _ = lab.submit(id, Command::Done { txn }),
-            Event::Decided { outcome, .. } => decided = Some(outcome),
-            Event::Recovered { .. } | Event::Noted { .. } | Event::Refused { .. } => {}
+        comply(lab, id, &event);
+        if let Event::Decided { outcome, .. } = event {
+            decided = Some(outcome);
         }
     }
     decided
@@ -29,10 +29,7 @@ fn transact(lab: &mut Lab<Commit>, nodes: &[NodeId]) -> Option<Outcome> {
 #[test]
 pub(crate) fn no_node_waits_for_a_participant_that_was_given_up() {
     for (nodes, outcome) in [(&[STAYS, IS_LOST][..], Some(Outcome::Commit)), (&[IS_LOST], None)] {
-        let mut lab: Lab<Commit> = Lab::new();
-        for id in [BEGINS, STAYS, IS_LOST] {
-            lab.start(id, Config { open_max: 1, ..Config::new(id) }).expect("an empty disk");
-        }
+        let mut lab = lab_of([BEGINS, STAYS, IS_LOST].map(|id| Config { open_max: 1, ..Config::new(id) }));
         lab.lose(|from, to, message: &Message| {
             (from == IS_LOST || to == IS_LOST) && matches!(message.body, Body::Finish(_))
         });
@@ -44,9 +41,7 @@ pub(crate) fn no_node_waits_for_a_participant_that_was_given_up() {
         for _ in 0..10 {
             assert_eq!(transact(&mut lab, &[STAYS]), Some(Outcome::Commit));
         }
-        let mut image = Image::default();
-        let node = lab.node(STAYS).expect("it runs");
-        node.checkpoint(&mut |record| Commit::absorb(&mut image, record).expect("it can be read"));
+        let image = checkpoint(&lab, STAYS);
         assert!(image.ended.len() < 5, "it remembers {}", image.ended.len());
     }
 }

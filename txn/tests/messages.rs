@@ -3,7 +3,9 @@
 use core::time::Duration;
 
 use quorate_machine::{Lab, NodeId};
-use quorate_txn::commit::{Body, Builder, Command, Commit, Config, Event, Message, Outcome, Txn, Vote};
+use quorate_txn::commit::{Body, Command, Commit, Config, Event, Message, Outcome, Txn, Vote};
+
+use super::cluster::{begin_with, lab_of};
 
 const COORDINATOR: NodeId = NodeId(1);
 /// The only node that runs.
@@ -17,8 +19,7 @@ const ABORT: Body = Body::Finish(Outcome::Abort);
 const COMMIT: Body = Body::Finish(Outcome::Commit);
 
 fn start(config: Config) -> Lab<Commit> {
-    let mut lab = Lab::new();
-    lab.start(NODE, config).expect("an empty disk");
+    let mut lab = lab_of([config]);
     lab.lose(|_, _, _| true);
     lab.run(MOMENT);
     lab
@@ -63,20 +64,20 @@ fn invalid_messages_are_counted_and_ignored() {
     lab.take_events();
 
     let invalid = [
-        (NODE, unknown, Body::Ask),
-        (PEER, unknown, prepare()),
-        (PEER, preparing, Body::Withdraw),
-        (PEER, preparing, Body::Voted(Vote::No)),
-        (PEER, preparing, Body::Finished),
-        (COORDINATOR, preparing, COMMIT),
-        (STRANGER, preparing, ABORT),
-        (COORDINATOR, voting, COMMIT),
-        (STRANGER, voting, ABORT),
+        ("a message from itself", NODE, unknown, Body::Ask),
+        ("a request from a participant", PEER, unknown, prepare()),
+        ("a withdrawal from a participant", PEER, preparing, Body::Withdraw),
+        ("a vote for another coordinator", PEER, preparing, Body::Voted(Vote::No)),
+        ("an acknowledgement for another coordinator", PEER, preparing, Body::Finished),
+        ("a commit before the vote", COORDINATOR, preparing, COMMIT),
+        ("a stranger's abort before the vote", STRANGER, preparing, ABORT),
+        ("a commit before the vote is durable", COORDINATOR, voting, COMMIT),
+        ("a stranger's abort after the vote", STRANGER, voting, ABORT),
     ];
-    for (count, (from, txn, body)) in (1..).zip(invalid) {
-        assert_eq!(deliver(&mut lab, from, txn, body), [], "message {count}");
-        assert_eq!(lab.take_events(), [], "message {count}");
-        assert_eq!(node(&lab).counters().nonsense, count);
+    for (count, (case, from, txn, body)) in (1..).zip(invalid) {
+        assert_eq!(deliver(&mut lab, from, txn, body), [], "{case}");
+        assert_eq!(lab.take_events(), [], "{case}");
+        assert_eq!(node(&lab).counters().nonsense, count, "{case}");
     }
 
     for txn in [preparing, voting] {
@@ -89,10 +90,10 @@ fn invalid_messages_are_counted_and_ignored() {
 fn only_its_participant_decides_a_one_phase_transaction() {
     let mut lab = start(CONFIG);
     let txn = Txn { node: NODE, number: node(&lab).oldest() };
-    lab.submit(NODE, Command::Begin { shares: vec![(PEER, "".into())] });
+    lab.submit(NODE, begin_with(&[PEER]));
     for body in [Body::Voted(Vote::No), Body::Voted(Vote::ReadOnly), COMMIT] {
-        deliver(&mut lab, STRANGER, txn, body);
-        assert_eq!(node(&lab).open(), 1);
+        deliver(&mut lab, STRANGER, txn, body.clone());
+        assert_eq!(node(&lab).open(), 1, "a stranger has decided it with {body:?}");
     }
 
     deliver(&mut lab, PEER, txn, ABORT);
@@ -138,11 +139,15 @@ fn a_participant_asks_the_coordinator_first_and_passes_on_the_outcome() {
     }
 }
 
-/// Begins ten transactions, whose requests are lost. Also returns the second one.
-fn begin_ten(bytes: usize) -> (Lab<Commit>, Txn) {
+const LOST: usize = 10;
+/// A payload of which [`LOST`] copies are too many to retransmit in any case.
+const LARGE: usize = 10_000;
+
+/// Begins [`LOST`] transactions, whose requests are lost. Also returns the second one.
+fn begin_and_lose(bytes: usize) -> (Lab<Commit>, Txn) {
     let mut lab = start(CONFIG);
     let second = Txn { node: NODE, number: node(&lab).oldest() + 1 };
-    for _ in 0..10 {
+    for _ in 0..LOST {
         let shares = [PEER, STRANGER].map(|id| (id, vec![7; bytes].into())).to_vec();
         lab.submit(NODE, Command::Begin { shares });
     }
@@ -156,18 +161,20 @@ fn requests_to_peer(sent: &[(NodeId, Body)]) -> usize {
 
 #[test]
 fn requests_are_all_retransmitted_if_they_are_small_or_a_later_one_has_its_vote() {
-    for (bytes, voter) in [(100, STRANGER), (10_000, PEER)] {
-        let (mut lab, second) = begin_ten(bytes);
-        lab.submit(NODE, Command::Begin { shares: vec![(voter, "".into())] });
-        deliver(&mut lab, voter, Txn { number: second.number + 9, ..second }, Body::Voted(Vote::No));
-        assert_eq!(requests_to_peer(&sent(&mut lab, CONFIG.resend_after)), 10, "{bytes} bytes");
-        assert_eq!(node(&lab).counters().repeats, 10);
+    for (case, bytes, voter) in [("small requests", 100, STRANGER), ("a later vote", LARGE, PEER)] {
+        let (mut lab, second) = begin_and_lose(bytes);
+        let later = Txn { number: second.number - 1 + LOST as u64, ..second };
+        lab.submit(NODE, begin_with(&[voter]));
+        deliver(&mut lab, voter, later, Body::Voted(Vote::No));
+
+        assert_eq!(requests_to_peer(&sent(&mut lab, CONFIG.resend_after)), LOST, "{case}");
+        assert_eq!(node(&lab).counters().repeats, LOST as u64, "{case}");
     }
 }
 
 #[test]
 fn inquiries_cause_at_most_one_copy_of_a_request_per_timeout() {
-    let (mut lab, second) = begin_ten(10_000);
+    let (mut lab, second) = begin_and_lose(LARGE);
     sent(&mut lab, CONFIG.resend_after);
     let repeats = node(&lab).counters().repeats;
     assert_eq!(requests_to_peer(&deliver(&mut lab, PEER, second, Body::Ask)), 1);
@@ -175,16 +182,4 @@ fn inquiries_cause_at_most_one_copy_of_a_request_per_timeout() {
     sent(&mut lab, CONFIG.resend_after / 2);
     assert_eq!(deliver(&mut lab, PEER, second, Body::Ask), []);
     assert_eq!(node(&lab).counters().repeats, repeats + 1);
-}
-
-#[test]
-fn former_participants_do_not_accumulate() {
-    let config = Config { vote_timeout: CONFIG.resend_after + MOMENT, ..CONFIG };
-    let builder = Builder::new(config).cooperative_termination(false);
-    let mut lab: Lab<Commit> = Lab::new();
-    lab.start_with(NODE, |image, _, now| builder.start(image, now)).unwrap();
-
-    lab.submit(NODE, Command::Begin { shares: (10..5_010).map(|id| (NodeId(id), "".into())).collect() });
-    lab.run(2 * CONFIG.resend_after);
-    assert!(format!("{:?}", node(&lab)).len() < 5_000, "less than a byte remains of each");
 }

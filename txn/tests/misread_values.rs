@@ -1,12 +1,14 @@
 //! Some attributes make a type read other fields or variants than it writes. With postcard, a script rejects such a value
 //! wherever it is, even inside an `Option` or beside a type that has a conversion.
 
+use std::collections::BTreeMap;
+
 use bytes::Bytes;
 use quorate_txn::saga::executor::Script;
 use serde::{Deserialize, Deserializer, Serialize, de::DeserializeOwned};
 
 #[track_caller]
-fn assert_rejected<I: Serialize + DeserializeOwned>(value: &I) {
+pub(crate) fn assert_rejected<I: Serialize + DeserializeOwned>(value: &I) {
     let error = Script::<(), I>::new("order").begin(value).expect_err("it would be misread");
     assert!(error.to_string().contains("`Script::json`"), "{error}");
 }
@@ -44,6 +46,17 @@ fn a_variant_that_is_only_written_is_rejected_although_its_content_has_a_convers
         Card(Bytes),
     }
     assert_rejected(&Token::Test(Bytes::from_static(b"id")));
+}
+
+#[test]
+fn a_tuple_variant_that_would_become_another_one_is_rejected() {
+    #[derive(Serialize, Deserialize)]
+    enum Move {
+        #[serde(skip_deserializing)]
+        Jump(u8, u8),
+        Walk(u8, u8),
+    }
+    assert_rejected(&Move::Jump(1, 2));
 }
 
 #[test]
@@ -89,15 +102,22 @@ fn a_field_that_is_only_written_is_rejected() {
 
 #[test]
 fn an_omitted_field_of_a_tuple_struct_is_rejected() {
-    #[derive(Serialize, Deserialize)]
+    #[derive(PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
     struct Line(#[serde(skip_serializing_if = "Option::is_none")] Option<u8>, u32, Vec<u32>);
-    assert_rejected(&Some(Line(None, 0, vec![2, 250, 90])));
+    #[derive(Serialize, Deserialize)]
+    struct Wrapped(Line);
+
+    let line = || Line(None, 0, vec![2, 250, 90]);
+    assert_rejected(&Some(line()));
+    assert_rejected(&Ok::<_, ()>(Wrapped(line())));
+    assert_rejected(&BTreeMap::from([(line(), 1_u8)]));
+    assert_rejected(&BTreeMap::from([(1_u8, line())]));
 }
 
 /// In a request that changes a resource, `null` clears a field, and an absent field stays as it is.
 #[test]
 #[expect(clippy::option_option, reason = "the field has three states")]
-pub(crate) fn a_field_that_tells_null_from_absent_is_rejected() {
+pub(crate) fn a_field_that_distinguishes_null_from_absent_is_rejected() {
     fn present<'de, D: Deserializer<'de>>(from: D) -> Result<Option<Option<String>>, D::Error> {
         Option::deserialize(from).map(Some)
     }

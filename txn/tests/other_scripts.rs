@@ -30,9 +30,7 @@ fn pairs() -> Vec<[Script<(), u8>; 2]> {
 
 /// Starts a saga, and returns its first call.
 fn started(script: &Script<(), u8>) -> (Driver, Run) {
-    let mut driver = Driver::new(config(script.plan()));
-    driver.submit(script.begin(&7).expect("it can be stored"));
-    driver.sync();
+    let driver = Driver::begun(config(script.plan()), script.begin(&7).expect("it can be stored"));
 
     let run = driver.runs().next().expect("a call").clone();
     (driver, run)

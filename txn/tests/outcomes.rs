@@ -34,8 +34,7 @@ pub(crate) fn the_failed_step_is_known_after_a_restart() {
             Plan::new("trip").stage(disks.chain([Step::undoable("car").indexed(7), Step::undoable("boat")]));
         let mut driver = Driver::started(Config { running_max: 2, ..config(plan) }, "");
         driver.complete("disk");
-        driver.report("car", Report::Failed);
-        driver.sync();
+        driver.report_and_sync("car", Report::Failed);
         assert_eq!(driver.calls(), "disk disk car boat");
         if restarts {
             driver.restart();
@@ -93,8 +92,7 @@ pub(crate) fn a_script_decodes_a_result_only_as_the_value_that_was_returned() {
         driver.submit(report);
     }
     let key = driver.node.machine().stuck().next().unwrap();
-    driver.submit(Command::Settle { key });
-    driver.sync();
+    driver.submit_and_sync(Command::Settle { key });
     let Some(Event::Ended { plan: "order", input, outcome: Ok(results), .. }) = driver.events.last() else {
         panic!("{:?}", driver.events)
     };

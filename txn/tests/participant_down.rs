@@ -2,10 +2,10 @@
 
 use core::time::Duration;
 
-use quorate_machine::{Durable, Lab, NodeId};
-use quorate_txn::commit::{
-    Body, Builder, Command, Commit, Config, Event, Image, Message, Outcome, Txn, Vote,
-};
+use quorate_machine::{Lab, NodeId};
+use quorate_txn::commit::{Body, Builder, Commit, Config, Event, Message, Outcome, Txn};
+
+use super::cluster::{begin_with, checkpoint, comply, lab_of};
 
 const COORDINATOR: NodeId = NodeId(1);
 const HEALTHY: NodeId = NodeId(2);
@@ -15,23 +15,16 @@ const DOWN: NodeId = NodeId(3);
 fn serve(lab: &mut Lab<Commit>, quiet: Duration) -> Vec<Outcome> {
     let mut applied = Vec::new();
     while let Some((id, event)) = lab.next_event(quiet) {
-        match event {
-            Event::Prepare { txn, .. } => _ = lab.submit(id, Command::Vote { txn, vote: Vote::Yes }),
-            Event::Finish { txn, outcome } => {
-                if id == DOWN {
-                    applied.push(outcome);
-                }
-                lab.submit(id, Command::Done { txn });
-            }
-            Event::Recovered { .. } | Event::Decided { .. } | Event::Noted { .. } | Event::Refused { .. } => {
-            }
+        comply(lab, id, &event);
+        if let (DOWN, Event::Finish { outcome, .. }) = (id, event) {
+            applied.push(outcome);
         }
     }
     applied
 }
 
 fn begin(lab: &mut Lab<Commit>, nodes: &[NodeId]) {
-    lab.submit(COORDINATOR, Command::Begin { shares: nodes.iter().map(|id| (*id, "".into())).collect() });
+    lab.submit(COORDINATOR, begin_with(nodes));
 }
 
 fn transact(lab: &mut Lab<Commit>, nodes: &[NodeId]) {
@@ -41,10 +34,7 @@ fn transact(lab: &mut Lab<Commit>, nodes: &[NodeId]) {
 
 /// The ended transactions that this node remembers.
 fn remembered(lab: &Lab<Commit>, id: NodeId) -> Vec<Txn> {
-    let mut image = Image::default();
-    let node = lab.node(id).expect("it runs");
-    node.checkpoint(&mut |record| Commit::absorb(&mut image, record).expect("it can be read"));
-    image.ended.into_keys().collect()
+    checkpoint(lab, id).ended.into_keys().collect()
 }
 
 fn assert_remembers_few(lab: &Lab<Commit>, id: NodeId, first: &[NodeId]) {
@@ -93,8 +83,7 @@ pub(crate) fn live_participants_forget_later_transactions() {
 #[test]
 pub(crate) fn a_transaction_begun_at_a_start_holds_back_no_other_participant() {
     for first in [&[COORDINATOR, DOWN][..], &[DOWN]] {
-        let mut lab: Lab<Commit> = Lab::new();
-        lab.start(HEALTHY, Config { open_max: 100, ..Config::new(HEALTHY) }).expect("an empty disk");
+        let mut lab = lab_of([Config { open_max: 100, ..Config::new(HEALTHY) }]);
         start_coordinator(&mut lab, false);
         begin(&mut lab, first);
 
@@ -107,7 +96,7 @@ pub(crate) fn a_transaction_begun_at_a_start_holds_back_no_other_participant() {
 
         // So the participant has the capacity to abort a transaction whose request is lost.
         lab.lose(|_, _, message: &Message| matches!(message.body, Body::Prepare { .. }));
-        let tag = lab.submit(COORDINATOR, Command::Begin { shares: vec![(HEALTHY, "".into())] });
+        let tag = lab.submit(COORDINATOR, begin_with(&[HEALTHY]));
         lab.run(Duration::from_secs(6));
         let end = lab.take_events().into_iter().find(|(_, event)| event.tag() == Some(tag));
         assert!(matches!(end, Some((_, Event::Decided { outcome: Outcome::Abort, .. }))), "{end:?}");
@@ -121,15 +110,12 @@ pub(crate) fn a_participant_that_was_down_commits_when_it_returns() {
         let mut lab = run_without_one(&[HEALTHY, DOWN], is_cooperative);
         lab.lose(|from, to, _| from == COORDINATOR && to == DOWN);
         lab.start(DOWN, Config::new(DOWN)).expect("the journal can be read");
-        assert_eq!(
-            serve(&mut lab, Duration::from_secs(30)),
-            Vec::from_iter(is_cooperative.then_some(Outcome::Commit))
-        );
+        let from_participant = serve(&mut lab, Duration::from_secs(30));
         lab.lose(|_, _, _| false);
-        assert_eq!(
-            serve(&mut lab, Duration::from_secs(30)),
-            Vec::from_iter((!is_cooperative).then_some(Outcome::Commit))
-        );
+        let from_coordinator = serve(&mut lab, Duration::from_secs(30));
+
+        assert_eq!(from_participant.len(), usize::from(is_cooperative));
+        assert_eq!([from_participant, from_coordinator].concat(), [Outcome::Commit]);
         assert_eq!(lab.node(COORDINATOR).expect("it runs").open(), 0);
     }
 }
@@ -149,10 +135,7 @@ pub(crate) fn a_participant_that_was_down_is_not_asked_to_forget_the_commit() {
 #[test]
 pub(crate) fn one_phase_transactions_end_while_an_unrelated_participant_is_down() {
     let config = |id| Config { open_max: 20, ..Config::new(id) };
-    let mut lab: Lab<Commit> = Lab::new();
-    for id in [COORDINATOR, HEALTHY, DOWN] {
-        lab.start(id, config(id)).expect("an empty disk");
-    }
+    let mut lab = lab_of([COORDINATOR, HEALTHY, DOWN].map(config));
 
     lab.lose(|_, to, message: &Message| to == DOWN && matches!(message.body, Body::Finish(_)));
     begin(&mut lab, &[HEALTHY, DOWN]);
@@ -171,11 +154,8 @@ pub(crate) fn one_phase_transactions_end_while_an_unrelated_participant_is_down(
 
     lab.start(HEALTHY, config(HEALTHY)).expect("the journal can be read");
     serve(&mut lab, Duration::from_secs(60));
-    assert_eq!(
-        lab.node(COORDINATOR).expect("it runs").open(),
-        1,
-        "only one commit waits for the node that is down"
-    );
+    let open = lab.node(COORDINATOR).expect("it runs").open();
+    assert_eq!(open, 1, "only one commit waits for the node that is down");
 }
 
 /// The worked example of `docs/design/two-phase-commit.md`, with one paragraph for each of its rows.
@@ -184,10 +164,7 @@ fn the_watermark_waits_for_the_last_acknowledgement() {
     // The upper half of a number counts the starts.
     let txn = |nth: u64| Txn { node: COORDINATOR, number: (1 << 32) | nth };
     let watermark = |lab: &Lab<Commit>| lab.node(COORDINATOR).expect("it runs").oldest();
-    let mut lab: Lab<Commit> = Lab::new();
-    for id in [COORDINATOR, HEALTHY, DOWN] {
-        lab.start(id, Config::new(id)).expect("an empty disk");
-    }
+    let mut lab = lab_of([COORDINATOR, HEALTHY, DOWN].map(Config::new));
     lab.node_mut(HEALTHY).expect("it runs").forget_at_once();
 
     transact(&mut lab, &[HEALTHY, DOWN]);

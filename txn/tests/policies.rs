@@ -8,7 +8,7 @@ use quorate_txn::saga::{
     executor::{Command, Event, Executor, Run},
 };
 
-use crate::driver::{Driver, FIRST, config, ended, lab_with_sagas, runs, serve, succeed, time_out};
+use crate::driver::{CANCEL, Driver, FIRST, config, ended, lab_with_sagas, runs, serve, succeed, time_out};
 
 pub(crate) const NODE: NodeId = FIRST.node;
 pub(crate) const SECOND: Duration = Duration::from_secs(1);
@@ -150,8 +150,7 @@ pub(crate) fn a_cancellation_does_not_wait_for_a_pending_call() {
 pub(crate) fn a_cancellation_waits_for_a_slow_call() {
     let mut driver = Driver::started(config(order()), "");
     driver.wait(DAY);
-    driver.cancel();
-    driver.sync();
+    driver.submit_and_sync(CANCEL);
     assert_eq!(driver.calls(), "approval");
 
     driver.complete("approval");
@@ -181,9 +180,7 @@ fn two_approvals() -> Script<(), ()> {
 }
 
 fn with_pending_approvals(script: &Script<(), ()>) -> Driver {
-    let mut driver = Driver::new(config(script.plan()));
-    driver.submit(script.begin(&()).expect("it can be stored"));
-    driver.sync();
+    let mut driver = Driver::begun(config(script.plan()), script.begin(&()).expect("it can be stored"));
 
     for run in driver.runs().cloned().collect::<Vec<_>>() {
         let command = script.execute_now((), &run);
@@ -241,8 +238,7 @@ pub(crate) fn the_key_of_another_step_completes_nothing() {
 fn the_key_of_a_compensation_completes_it() {
     let script = two_approvals();
     let mut driver = with_pending_approvals(&script);
-    driver.cancel();
-    driver.sync();
+    driver.submit_and_sync(CANCEL);
 
     let command = script.complete(Key { undo: true, ..APPROVAL }, "approval", &"ann".to_owned()).unwrap();
     assert_eq!(driver.submit(command), None);
@@ -269,11 +265,8 @@ fn another_version_of_a_script_does_not_complete_the_step_in_the_place_of_its_ow
     let old = Script::new("order").stage([act("approval")]).stage([act("charge")]);
     let new = Script::new("order-2").stage([act("stock")]).stage([act("approval")]).stage([act("charge")]);
 
-    let mut driver = Driver::new(config(old.plan()));
-    driver.submit(old.begin(&()).unwrap());
-    driver.sync();
-    driver.submit(old.complete(APPROVAL, "approval", &"ann".to_owned()).unwrap());
-    driver.sync();
+    let mut driver = Driver::begun(config(old.plan()), old.begin(&()).unwrap());
+    driver.submit_and_sync(old.complete(APPROVAL, "approval", &"ann".to_owned()).unwrap());
 
     let charge = driver.runs().last().unwrap().key;
     let command = new.complete(charge, "approval", &"ann".to_owned()).unwrap();

@@ -6,6 +6,8 @@ use core::time::Duration;
 use quorate_machine::{Durable, Effect, Input, Lab, Machine, NodeId, OutboxOf, Time};
 use quorate_txn::commit::{Body, Command, Commit, Config, Event, Image, Message, Outcome, Txn, Vote};
 
+use super::cluster::{begin_with, comply, lab_of};
+
 const COORDINATOR: NodeId = NodeId(1);
 /// The participant that votes yes, and receives no outcome from the coordinator.
 const IN_DOUBT: NodeId = NodeId(2);
@@ -18,37 +20,27 @@ const FIRST_OF_SECOND_START: u64 = (2 << 32) | 1;
 /// Runs a transaction in which `no_voter` votes no, and [`IN_DOUBT`] receives only the prepare request from the
 /// coordinator. Returns the outcome that it learns from [`INFORMED`].
 fn outcome_of_in_doubt_participant(no_voter: NodeId, restarts_informed: bool) -> Option<Outcome> {
-    let mut lab: Lab<Commit> = Lab::new();
-    for id in [COORDINATOR, IN_DOUBT, INFORMED] {
-        lab.start(id, Config::new(id)).expect("an empty disk");
-    }
+    let mut lab = lab_of([COORDINATOR, IN_DOUBT, INFORMED].map(Config::new));
     lab.lose(|from, to, message: &Message| {
         from != INFORMED && to != INFORMED && !matches!(message.body, Body::Prepare { .. })
     });
 
-    lab.submit(
-        COORDINATOR,
-        Command::Begin { shares: [COORDINATOR, IN_DOUBT, INFORMED].map(|id| (id, "".into())).to_vec() },
-    );
+    lab.submit(COORDINATOR, begin_with(&[COORDINATOR, IN_DOUBT, INFORMED]));
     let mut outcome = None;
     while let Some((id, event)) = lab.next_event(Duration::from_secs(60)) {
-        match event {
-            Event::Prepare { txn, .. } => {
-                let vote = if id == no_voter { Vote::No } else { Vote::Yes };
-                lab.submit(id, Command::Vote { txn, vote });
-            }
-            Event::Finish { txn, outcome: learned } => {
-                if id == IN_DOUBT {
-                    outcome.get_or_insert(learned);
-                }
-                lab.submit(id, Command::Done { txn });
-            }
-            Event::Decided { .. } if restarts_informed => {
-                lab.run(Duration::from_millis(50));
-                lab.start(INFORMED, Config::new(INFORMED)).expect("the journal can be read");
-            }
-            Event::Recovered { .. } | Event::Decided { .. } | Event::Noted { .. } | Event::Refused { .. } => {
-            }
+        if let Event::Prepare { txn, .. } = event {
+            let vote = if id == no_voter { Vote::No } else { Vote::Yes };
+            lab.submit(id, Command::Vote { txn, vote });
+            continue;
+        }
+
+        comply(&mut lab, id, &event);
+        if let (IN_DOUBT, &Event::Finish { outcome: learned, .. }) = (id, &event) {
+            outcome.get_or_insert(learned);
+        }
+        if restarts_informed && matches!(event, Event::Decided { .. }) {
+            lab.run(Duration::from_millis(50));
+            lab.start(INFORMED, Config::new(INFORMED)).expect("the journal can be read");
         }
     }
     outcome
@@ -58,11 +50,8 @@ fn outcome_of_in_doubt_participant(no_voter: NodeId, restarts_informed: bool) ->
 pub(crate) fn an_in_doubt_participant_learns_an_abort_from_another_participant() {
     for no_voter in [COORDINATOR, INFORMED] {
         for restarts_informed in [false, true] {
-            assert_eq!(
-                outcome_of_in_doubt_participant(no_voter, restarts_informed),
-                Some(Outcome::Abort),
-                "{no_voter} refuses, restarts: {restarts_informed}"
-            );
+            let outcome = outcome_of_in_doubt_participant(no_voter, restarts_informed);
+            assert_eq!(outcome, Some(Outcome::Abort), "{no_voter} refuses, restarts: {restarts_informed}");
         }
     }
 }
@@ -96,20 +85,15 @@ fn outcomes_of(lab: &mut Lab<Commit>, wanted: Txn, millis: u64) -> Vec<(NodeId, 
     let end = lab.now() + Duration::from_millis(millis);
     let mut outcomes = Vec::new();
     while let Some((id, event)) = lab.next_event(end.since(lab.now())) {
-        match event {
-            Event::Prepare { txn, .. } if id == READER => {
-                lab.submit_after(Duration::from_millis(20), id, Command::Vote { txn, vote: Vote::ReadOnly });
-            }
-            Event::Prepare { txn, .. } => {
-                lab.submit(id, Command::Vote { txn, vote: Vote::Yes });
-            }
-            Event::Finish { txn, outcome } => {
-                if txn == wanted {
-                    outcomes.push((id, outcome));
-                }
-                lab.submit(id, Command::Done { txn });
-            }
-            Event::Recovered { .. } | Event::Decided { .. } | Event::Noted { .. } | Event::Refused { .. } => {
+        if let (READER, &Event::Prepare { txn, .. }) = (id, &event) {
+            lab.submit_after(Duration::from_millis(20), id, Command::Vote { txn, vote: Vote::ReadOnly });
+        } else {
+            comply(lab, id, &event);
+        }
+
+        if let Event::Finish { txn, outcome } = event {
+            if txn == wanted {
+                outcomes.push((id, outcome));
             }
         }
     }
@@ -120,10 +104,7 @@ fn outcomes_of(lab: &mut Lab<Commit>, wanted: Txn, millis: u64) -> Vec<(NodeId, 
 /// mark, one participant would forget the commit, and then report an abort to the other.
 #[test]
 pub(crate) fn a_duplicate_vote_does_not_turn_a_commit_into_an_abort() {
-    let mut lab: Lab<Commit> = Lab::new();
-    for id in [COORDINATOR, IN_DOUBT, INFORMED, READER] {
-        lab.start(id, Config::new(id)).expect("an empty disk");
-    }
+    let mut lab = lab_of([COORDINATOR, IN_DOUBT, INFORMED, READER].map(Config::new));
     lab.node_mut(INFORMED).expect("it runs").forget_at_once();
     lab.lose(|from, to, message| {
         from == COORDINATOR && to == IN_DOUBT && matches!(message.body, Body::Finish(_))
@@ -131,8 +112,7 @@ pub(crate) fn a_duplicate_vote_does_not_turn_a_commit_into_an_abort() {
     lab.run(Duration::from_millis(10));
 
     let txn = Txn { node: COORDINATOR, number: lab.node(COORDINATOR).expect("it runs").oldest() };
-    let shares = [IN_DOUBT, INFORMED, READER].map(|id| (id, "".into())).to_vec();
-    lab.submit(COORDINATOR, Command::Begin { shares });
+    lab.submit(COORDINATOR, begin_with(&[IN_DOUBT, INFORMED, READER]));
     assert_eq!(outcomes_of(&mut lab, txn, 10), []);
 
     // The network delivers the last yes twice.
@@ -141,6 +121,6 @@ pub(crate) fn a_duplicate_vote_does_not_turn_a_commit_into_an_abort() {
     assert_eq!(outcomes_of(&mut lab, txn, 40), [(INFORMED, Outcome::Commit)]);
 
     // The next transaction carries the coordinator's watermark.
-    lab.submit(COORDINATOR, Command::Begin { shares: vec![(INFORMED, "".into())] });
+    lab.submit(COORDINATOR, begin_with(&[INFORMED]));
     assert_eq!(outcomes_of(&mut lab, txn, 10_000), [(IN_DOUBT, Outcome::Commit)]);
 }

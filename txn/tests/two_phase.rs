@@ -66,10 +66,8 @@ fn all_participants_reach_the_same_outcome() {
             committed += 1;
         }
     }
-    assert!(
-        !depth::requires_coverage() || (2_000..18_000).contains(&committed),
-        "{committed} transactions committed"
-    );
+    let has_both_outcomes = (2_000..18_000).contains(&committed);
+    assert!(!depth::requires_coverage() || has_both_outcomes, "{committed} transactions committed");
 }
 
 /// One transaction among four nodes, any of which may coordinate it.

@@ -8,7 +8,15 @@ use quorate_txn::saga::{Command, Config, Event, Plan, Report, Run, Sagas, Step};
 
 const NODE: NodeId = NodeId(1);
 
-fn next_run(lab: &mut Lab<Sagas>) -> Option<Run> {
+/// A lab whose node has been asked to start a saga of its first plan.
+pub(crate) fn lab_with_saga(config: &Config) -> Lab<Sagas> {
+    let mut lab = Lab::new();
+    lab.start(NODE, config.clone()).expect("an empty disk");
+    lab.submit(NODE, Command::Start { plan: config.plans[0].name(), input: "anna".into() });
+    lab
+}
+
+pub(crate) fn next_run(lab: &mut Lab<Sagas>) -> Option<Run> {
     loop {
         if let Event::Run(run) = lab.next_event(Duration::from_secs(600))?.1 {
             return Some(run);
@@ -24,9 +32,7 @@ fn report(lab: &mut Lab<Sagas>, run: &Run, report: Report) {
 fn a_restart_after_the_last_compensation_does_not_go_on_with_the_next_stage() {
     let plan = Plan::new("trip").stage([Step::undoable("hotel")]).stage([Step::pivot("pay")]);
     let config = Config { attempts_max: 1, ..Config::new(NODE, vec![plan]) };
-    let mut lab: Lab<Sagas> = Lab::new();
-    lab.start(NODE, config.clone()).expect("an empty disk");
-    lab.submit(NODE, Command::Start { plan: "trip", input: "anna".into() });
+    let mut lab = lab_with_saga(&config);
     for answer in [Report::Unknown, Report::Done("".into())] {
         let run = next_run(&mut lab).expect("a call");
         assert_eq!(run.step, "hotel");
@@ -42,9 +48,7 @@ fn a_restart_after_the_last_compensation_does_not_go_on_with_the_next_stage() {
 fn a_step_that_waits_for_its_turn_is_not_compensated() {
     let steps = ["flight", "hotel", "car"].map(Step::undoable);
     let config = Config { running_max: 1, ..Config::new(NODE, vec![Plan::new("trip").stage(steps)]) };
-    let mut lab: Lab<Sagas> = Lab::new();
-    lab.start(NODE, config).expect("an empty disk");
-    lab.submit(NODE, Command::Start { plan: "trip", input: "anna".into() });
+    let mut lab = lab_with_saga(&config);
     let mut called = Vec::new();
     while let Some(run) = next_run(&mut lab) {
         lab.run(Duration::from_millis(10)); // the report before is on disk

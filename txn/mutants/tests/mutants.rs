@@ -11,6 +11,7 @@ mod hunt;
 mod tests {
     pub(crate) mod attempts;
     pub(crate) mod cancel;
+    pub(crate) mod cluster;
     pub(crate) mod commit_search;
     pub(crate) mod compensations;
     pub(crate) mod deployments;
@@ -39,6 +40,7 @@ mod tests {
     pub(crate) mod three_phase;
     pub(crate) mod timeouts;
     pub(crate) mod types;
+    pub(crate) mod uncalled;
 }
 
 use quorate_sim::hunt::Seeded;
@@ -46,7 +48,7 @@ use quorate_subjects::txn::{
     three_phase::{Sites, crashes},
     transfers, trips, vms,
 };
-use quorate_txn::{commit::rollover, mutants};
+use quorate_txn::{commit::rollover, mutants, saga::sweeps};
 
 use self::tests::*;
 

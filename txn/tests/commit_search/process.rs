@@ -1,4 +1,4 @@
-//! One process of the search: a state machine, its disk, and a caller that remembers what it was told.
+//! One process of the search: a state machine, its disk, and a caller that remembers the events that it has received.
 
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};

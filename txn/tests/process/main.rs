@@ -74,10 +74,8 @@ fn a_cancellation_survives_a_kill(wal: &Path) {
     let process = Example::start(wal);
     process.expect(&["n1-1-1-undo: compensate flight for ann"]);
     // After a restart, the list also has the compensation that waits for its turn.
-    process.ask(
-        "list",
-        &["n1-1-0-undo: compensate hotel, attempt 0", "n1-1-1-undo: compensate flight, attempt 1"],
-    );
+    let calls = ["n1-1-0-undo: compensate hotel, attempt 0", "n1-1-1-undo: compensate flight, attempt 1"];
+    process.ask("list", &calls);
     process.ask("done n1-1-1-undo", &["n1-1-0-undo: compensate hotel for ann"]);
     process.ask("done n1-1-0-undo", &["n1-1 is compensated"]);
     process.ask("start bob", &["n1-2 started"]);

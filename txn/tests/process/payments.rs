@@ -92,11 +92,8 @@ pub(crate) fn a_rollback_that_would_drop_a_field_is_rejected(wal: &Path) {
     let shipment = "n1-1-1 ships ChargeWithFee { fee: Some(0.30), method: Cash, amount: 5, details: Null }";
     let second = start("second", wal);
     expect(&second, &["0 open"]);
-    ask(
-        &second,
-        r#"order {"fee":"0.30","method":{"type":"Cash"},"amount":5,"details":null}"#,
-        &[shipment, "1 open"],
-    );
+    let order = r#"order {"fee":"0.30","method":{"type":"Cash"},"amount":5,"details":null}"#;
+    ask(&second, order, &[shipment, "1 open"]);
     drop(second);
     let before = fs::read(wal).unwrap();
 

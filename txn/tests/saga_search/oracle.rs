@@ -137,11 +137,8 @@ impl Oracle {
 
         for step in 0..history.steps.len() {
             if outcome.is_ok() {
-                assert_eq!(
-                    history.fate(step, services),
-                    Some(Fate::Applied),
-                    "{id} completes without step {step}"
-                );
+                let fate = history.fate(step, services);
+                assert_eq!(fate, Some(Fate::Applied), "{id} completes without step {step}");
             } else {
                 assert!(!history.may_have_effect(step, services), "{id} fails, but step {step} remains");
             }

@@ -242,12 +242,8 @@ impl OpenSaga {
             }
             expected.sort();
 
-            assert_eq!(
-                results.all(name).collect::<Vec<_>>(),
-                expected,
-                "the results of {name} in {}",
-                self.id
-            );
+            let found: Vec<_> = results.all(name).collect();
+            assert_eq!(found, expected, "the results of {name} in {}", self.id);
             assert_eq!(results.get(name), expected.first().map(|(_, result)| *result));
         }
     }

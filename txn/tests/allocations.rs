@@ -1,0 +1,86 @@
+//! The allocator counts all threads, so this is a separate program that runs its tests on the main thread.
+
+#[expect(dead_code, reason = "the other test program uses all of it")]
+mod driver;
+
+use std::{alloc::System, process::ExitCode};
+
+use quorate_machine::{Lab, NodeId};
+use quorate_sim::harness::{run_tests, test};
+use quorate_txn::{
+    commit::{self, Commit},
+    saga::{Plan, Saga, Step, executor::Command},
+};
+use stats_alloc::{INSTRUMENTED_SYSTEM, Region, StatsAlloc};
+
+use crate::driver::{Driver, FIRST, config, succeed};
+
+#[global_allocator]
+static ALLOCATOR: &StatsAlloc<System> = &INSTRUMENTED_SYSTEM;
+
+fn main() -> ExitCode {
+    let tests = [
+        test("cancelled_sagas_do_not_accumulate", cancelled_sagas_do_not_accumulate),
+        test("the_plans_of_ended_sagas_are_freed", the_plans_of_ended_sagas_are_freed),
+        test("former_participants_do_not_accumulate", former_participants_do_not_accumulate),
+    ];
+    run_tests!(tests, test_threads: Some(1))
+}
+
+fn bytes_held_by<T>(value: T) -> usize {
+    let region = Region::new(ALLOCATOR);
+    drop(value);
+    region.change().bytes_deallocated
+}
+
+/// The call of the first saga hangs. The second saga waits behind it, and so do the cancelled ones.
+fn cancelled_sagas_do_not_accumulate() {
+    let [few, many] = [200, 2_000].map(|last| {
+        let mut driver =
+            Driver::new(config(Plan::new("video").stage([Step::undoable("render").running_max(1)])));
+        for number in 1..=last {
+            driver.submit_and_sync(Command::Start { plan: "video", input: "".into() });
+            if number > 2 {
+                driver.submit_and_sync(Command::Cancel { saga: Saga { number, ..FIRST } });
+            }
+        }
+
+        driver.complete("render");
+        assert_eq!(driver.runs().map(|run| run.key.saga.number).collect::<Vec<_>>(), [1, 2]);
+        bytes_held_by(driver.node)
+    });
+    assert!(many < 2 * few, "the node has grown from {few} to {many} bytes");
+}
+
+/// The input is the number of disks. The largest sagas run first, so that no buffer grows afterwards.
+fn the_plans_of_ended_sagas_are_freed() {
+    let [after_two, after_all] = [19..=20, 1..=20].map(|sizes| {
+        let mut driver = Driver::new(config(Plan::from_input("vm", |plan, input| {
+            Some(plan.stage((0..input[0]).map(|index| Step::undoable("disk").indexed(index.into()))))
+        })));
+        for disks in sizes.rev() {
+            driver.events.clear();
+            driver.submit(Command::Start { plan: "vm", input: vec![disks].into() });
+            assert!(driver.finish(succeed).is_ok());
+        }
+        bytes_held_by(driver.node)
+    });
+    assert_eq!(after_all, after_two);
+}
+
+/// No participant responds, so the transaction is aborted after one retransmission.
+fn former_participants_do_not_accumulate() {
+    const PARTICIPANTS: usize = 10_000;
+    let mut config = commit::Config::new(FIRST.node);
+    config.vote_timeout = config.resend_after * 3 / 2;
+    let builder = commit::Builder::new(config.clone()).cooperative_termination(false);
+    let mut lab = Lab::<Commit>::new();
+    lab.start_with(config.id, |image, _, now| builder.start(image, now)).expect("an empty disk");
+
+    let shares = (2..).take(PARTICIPANTS).map(|id| (NodeId(id), "".into())).collect();
+    lab.submit(config.id, commit::Command::Begin { shares });
+    lab.run(2 * config.resend_after);
+
+    let bytes = bytes_held_by(lab.node(config.id).expect("it runs").clone());
+    assert!(bytes < PARTICIPANTS, "{bytes} bytes remain");
+}

@@ -1,0 +1,33 @@
+//! Nodes of two-phase commit in a lab.
+
+use quorate_machine::{Durable, Lab, NodeId};
+use quorate_txn::commit::{Command, Commit, Config, Event, Image, Vote};
+
+pub(crate) fn lab_of(configs: impl IntoIterator<Item = Config>) -> Lab<Commit> {
+    let mut lab = Lab::new();
+    for config in configs {
+        lab.start(config.id, config).expect("an empty disk");
+    }
+    lab
+}
+
+/// Begins a transaction with empty payloads.
+pub(crate) fn begin_with(participants: &[NodeId]) -> Command {
+    Command::Begin { shares: participants.iter().map(|id| (*id, "".into())).collect() }
+}
+
+/// Responds as a participant that votes yes, and applies every outcome.
+pub(crate) fn comply(lab: &mut Lab<Commit>, id: NodeId, event: &Event) {
+    if let Event::Prepare { txn, .. } = *event {
+        lab.submit(id, Command::Vote { txn, vote: Vote::Yes });
+    } else if let Event::Finish { txn, .. } = *event {
+        lab.submit(id, Command::Done { txn });
+    }
+}
+
+pub(crate) fn checkpoint(lab: &Lab<Commit>, id: NodeId) -> Image {
+    let mut image = Image::default();
+    let node = lab.node(id).expect("it runs");
+    node.checkpoint(&mut |record| Commit::absorb(&mut image, record).expect("it can be read"));
+    image
+}
