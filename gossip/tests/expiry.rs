@@ -195,15 +195,16 @@ pub(crate) fn tombstones_do_not_expire_by_default() {
 /// Otherwise the ages of tombstones would pile up while a key comes and goes.
 #[test]
 pub(crate) fn an_overwritten_tombstone_does_not_expire() {
-    let mut publisher = Peer::new(1, 200);
+    let [mut publisher, mut member, _] = Peer::group(200);
     for bytes in [Some(1), None, Some(1)] {
         publisher.set(&["key"], bytes);
     }
-    let version = publisher.ping().sender.keys;
+    member.receive(publisher.ping());
+    let page = publisher.page_for(&member).expect("a page").body;
 
     publisher.now += TTL;
     assert_eq!(publisher.try_set("large", Some(200)), Err(Refusal::Full));
-    assert_eq!(publisher.ping().sender.keys, version, "it has announced an expiry");
+    assert_eq!(publisher.page_for(&member).expect("a page").body, page, "it has a watermark now");
 }
 
 #[test]
