@@ -186,9 +186,7 @@ impl Store {
 
         let number = self.rounds.advance();
         for gap in gaps {
-            let mut start = Clock::default();
-            start.set(gap.origin, gap.after + 1);
-            let request = GapRequest { number, writes: gap.last - gap.after, wants_all };
+            let (request, start) = GapRequest::for_gap(*gap, number, wants_all);
             self.ask(slot, request.round(), Some(&start), out);
         }
     }

@@ -8,11 +8,14 @@
 //! | [`GapRequest`], and its rejection | `101` | 0 | 0 | 0 | 0 | `wants_all` | `writes` | number, low bits |
 //! | [`Resent`] push | `101` | 0 | `is_long` | `is_last` | 1 | 0 | 0 | 0 |
 //! | [`Resent`] chunk | `101` | 0 | `is_long` | `is_last` | 1 | 0 | transfer, high bits | transfer, low bits |
+//!
+//! The released messages cannot change, so a request for a gap also gives `after` another meaning: see
+//! [`GapRequest::for_gap`] and [`transfer_origin`]. Only this file encodes and decodes these values.
 
-use quorate_machine::Rng;
+use quorate_machine::{NodeId, Rng};
 
 use super::interval::Interval;
-use crate::clock::Clock;
+use crate::clock::{Clock, Origin};
 
 const KIND_SHIFT: u32 = 61;
 const NUMBER_MASK: u64 = (1 << 56) - 1;
@@ -61,13 +64,20 @@ impl Kind {
 /// The round of a request for a gap. The `after` of its message has only the gap's first write.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct GapRequest {
-    pub(crate) number: u64,
-    pub(crate) writes: u64,
+    number: u64,
+    writes: u64,
     /// Whether the requester expects that the writes are lost, and not only late.
     pub(crate) wants_all: bool,
 }
 
 impl GapRequest {
+    /// The request for a gap, and the `after` of its message. [`Self::gap`] is the inverse.
+    pub(crate) fn for_gap(gap: Interval, number: u64, wants_all: bool) -> (Self, Clock) {
+        let mut start = Clock::default();
+        start.set(gap.origin, gap.after + 1);
+        (Self { number, writes: gap.last - gap.after, wants_all }, start)
+    }
+
     pub(crate) const fn of(round: u64) -> Self {
         Self {
             number: round & HALF_MASK,
@@ -90,6 +100,12 @@ impl GapRequest {
         let after = first.counter.get() - 1;
         Interval::new(first.actor, after, after.saturating_add(self.writes))
     }
+}
+
+/// Identifies a transfer, by its sender and the round of its request. A request for lost chunks names this as the
+/// origin of its gap. It never enters the clock of a node.
+pub(crate) const fn transfer_origin(sender: NodeId, round: u64) -> Origin {
+    Origin { node: sender, life: round }
 }
 
 /// The round of a response with a delta that is sent again.
