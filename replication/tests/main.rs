@@ -17,6 +17,7 @@ mod deletions;
 mod digests;
 #[allow(unreachable_pub, reason = "the tests of the mutants call these as well")]
 mod disks;
+mod few;
 mod flow;
 mod follower;
 mod gap_responses;
