@@ -58,20 +58,36 @@ impl Clock {
     /// Whether this clock has seen all writes that `other` has seen.
     #[doc(alias("descends", "dominates"))]
     pub fn includes(&self, other: &Self) -> bool {
+        if self.0.len() != other.0.len() {
+            return self.contains_each(other);
+        }
+
         // Usually both have the same origins, so that no search is needed.
-        if self.0.len() == other.0.len() {
-            let mut pairs = self.0.iter().zip(&other.0);
-            if pairs.all(|((own, ours), (origin, theirs))| own == origin && ours >= theirs) {
-                return true;
+        for ((our_origin, our_count), (their_origin, their_count)) in self.0.iter().zip(&other.0) {
+            if our_origin != their_origin {
+                return self.contains_each(other);
+            }
+            if our_count < their_count {
+                return false;
             }
         }
+        true
+    }
+
+    /// [`Self::includes`] for clocks with different origins.
+    #[inline(never)] // keeps the usual case short
+    fn contains_each(&self, other: &Self) -> bool {
         other.iter().all(|dot| self.contains(dot))
     }
 
     /// Adds all writes that the other clock has seen.
     pub fn merge(&mut self, other: &Self) {
-        for dot in other.iter() {
-            self.add(dot);
+        for (at, dot) in other.iter().enumerate() {
+            match self.0.get_mut(at) {
+                // Usually both have the same origins, so that no search is needed.
+                Some((origin, count)) if *origin == dot.actor => *count = dot.counter.max(*count),
+                _ => self.add(dot),
+            }
         }
     }
 

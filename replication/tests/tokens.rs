@@ -77,21 +77,38 @@ fn clock_of(counts: &[u64]) -> Clock {
     clocks(&entries)
 }
 
+/// The model of a clock is its count for each origin, which is 0 if it lacks that origin.
+fn assert_agrees_with_the_model(left: &[u64], right: &[u64]) {
+    let greatest: Vec<_> = left.iter().zip(right).map(|(left, right)| *left.max(right)).collect();
+
+    let mut clock = clock_of(left);
+    assert_eq!(clock.includes(&clock_of(right)), left == greatest, "{left:?} and {right:?}");
+
+    clock.merge(&clock_of(right));
+    assert_eq!(clock, clock_of(&greatest), "{left:?} and {right:?}");
+    assert!(clock.includes(&clock_of(right)), "{greatest:?} and {right:?}");
+}
+
 #[test]
-fn clocks_compare_and_merge_origin_by_origin() {
-    for seed in depth::seeds(30_000) {
+fn all_small_clocks_compare_and_merge_origin_by_origin() {
+    // Three origins, each with a count from 0 to 2.
+    let all: Vec<_> = (0..27).map(|digits| [digits / 9, digits / 3 % 3, digits % 3]).collect();
+    for left in &all {
+        for right in &all {
+            assert_agrees_with_the_model(left, right);
+        }
+    }
+}
+
+#[test]
+fn large_clocks_compare_and_merge_origin_by_origin() {
+    const ORIGINS: usize = 16;
+
+    for seed in depth::seeds(10_000) {
         let mut rng = Rng::new(seed);
-        let origins = if rng.below(4) == 0 { 16 } else { 3 };
-        let left: Vec<_> = (0..origins).map(|_| rng.below(3)).collect();
-        let right: Vec<_> = (0..origins).map(|_| rng.below(3)).collect();
-        let greatest: Vec<_> = left.iter().zip(&right).map(|(left, right)| *left.max(right)).collect();
-
-        let mut clock = clock_of(&left);
-        assert_eq!(clock.includes(&clock_of(&right)), left == greatest, "{left:?} and {right:?}");
-
-        clock.merge(&clock_of(&right));
-        assert_eq!(clock, clock_of(&greatest));
-        assert!(clock.includes(&clock_of(&right)), "{greatest:?} and {right:?}");
+        let left = [(); ORIGINS].map(|()| rng.below(3));
+        let right = [(); ORIGINS].map(|()| rng.below(3));
+        assert_agrees_with_the_model(&left, &right);
     }
 }
 
