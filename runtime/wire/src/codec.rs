@@ -81,11 +81,13 @@ struct Append<'a>(&'a mut Vec<u8>);
 impl Flavor for Append<'_> {
     type Output = ();
 
-    #[inline]
+    #[inline(always)]
+    #[expect(clippy::inline_always, reason = "otherwise the compiler calls it for each integer")]
     fn try_extend(&mut self, data: &[u8]) -> postcard::Result<()> {
-        // Most integers take one byte, which needs no call of `memcpy`.
+        // Most integers and lengths take one or two bytes. A copy of a fixed length needs no call of `memcpy`.
         match data {
             [byte] => self.0.push(*byte),
+            [first, second] => self.0.extend_from_slice(&[*first, *second]),
             _ => self.0.extend_from_slice(data),
         }
         Ok(())

@@ -184,6 +184,23 @@ fn postcard_appends_and_reads_back() {
     check(5).quickcheck(property as fn(_, _, _, _, _) -> _);
 }
 
+/// The codec copies pieces of one and of two bytes in ways of their own.
+#[test]
+fn the_codec_writes_the_same_bytes_as_postcard() {
+    let numbers = (0..u64::BITS).flat_map(|bit| [(1 << bit) - 1, 1 << bit]);
+    let mut messages: Vec<_> = numbers.map(|term| Message::Entries { term, entries: vec![] }).collect();
+    for length in [0, 1, 2, 3, 127, 128, 16_384] {
+        let name = ('a'..='z').cycle().take(length).collect();
+        messages.push(Message::Name(name, Some(-300)));
+    }
+
+    for message in messages {
+        let mut buffer = b"before".to_vec();
+        Postcard::encode(&message, &mut buffer).unwrap();
+        assert_eq!(buffer, postcard::to_extend(&message, b"before".to_vec()).unwrap(), "{message:?}");
+    }
+}
+
 #[test]
 fn postcard_rejects_trailing_and_missing_bytes() {
     let mut buffer = Vec::new();
