@@ -5,12 +5,14 @@ use core::time::Duration;
 use quorate_machine::Tag;
 use quorate_replication::{
     Clock, Seen,
-    store::{Command, Copies, Event, Message, Refusal},
+    store::{Copies, Event, Message, Refusal},
 };
 
-use crate::lab::{Envelope, Lab, clock, get, got, has_keys, nobody, put, refusal};
+use crate::lab::{Envelope, Lab, clock, get, got, has_keys, nobody, put, put_large, refusal};
 
 const SECOND: Duration = Duration::from_secs(1);
+/// A value of this size fills any window.
+const HUGE: usize = 32 << 20;
 
 fn has_succeeded(lab: &Lab, tag: Tag) -> bool {
     matches!(lab.outcome(tag), Some(Event::Got { .. } | Event::Stored { .. }))
@@ -94,7 +96,7 @@ pub(crate) fn a_session_waits_for_the_first_writes_of_a_new_origin() {
     let older = lab.submit(1, get("third", Copies::One, &on_third));
     let newer = lab.submit(1, get("second", Copies::One, &on_second));
 
-    lab.deliver(|envelope| envelope.from != 3 && envelope.to != 3);
+    lab.deliver(|envelope| !envelope.involves(3));
     assert_eq!(values_read(&lab, newer).expect("its write has arrived"), ["v"]);
     assert_eq!(lab.outcome(older), None);
 
@@ -130,8 +132,7 @@ pub(crate) fn each_command_times_out_at_its_own_deadline() {
 pub(crate) fn held_writes_are_issued_in_the_order_of_their_submission() {
     let window = 4 << 20;
     let mut lab = Lab::with(2, |config| config.value_bytes_max = window);
-    let value = Some(vec![0; window].into());
-    lab.submit(1, Command::Put { key: "large".into(), value, copies: Copies::All, seen: nobody() });
+    lab.submit(1, put_large("large", window, Copies::All));
 
     let held = ["a", "b", "c"].map(|value| lab.submit(1, put("key", Some(value), Copies::All, &nobody())));
     assert!(lab.values(1, "key").is_empty(), "the window is full");
@@ -151,11 +152,7 @@ fn a_held_deletion_does_not_starve_behind_later_writes() {
     // While the deletion reads its key, a later write fills the window, and another one is held.
     lab.submit(1, put("key", None, Copies::All, &seen));
     for bytes in [window, 4 * window] {
-        let value = Some(vec![0; bytes].into());
-        lab.submit(
-            1,
-            Command::Put { key: bytes.to_string().into(), value, copies: Copies::All, seen: nobody() },
-        );
+        lab.submit(1, put_large(bytes, bytes, Copies::All));
     }
     while lab.status(1).requests == 3 {
         let Envelope { from, to, message } = lab.flight.remove(0);
@@ -168,19 +165,15 @@ fn a_held_deletion_does_not_starve_behind_later_writes() {
 fn a_held_write_survives_the_timeout_of_an_earlier_one() {
     let window = 4 << 20;
     let mut lab = Lab::with(2, |config| config.value_bytes_max = window);
-    let large = |key: &'static str| {
-        let value = Some(vec![0; window].into());
-        Command::Put { key: key.into(), value, copies: Copies::All, seen: nobody() }
-    };
 
-    let first = lab.submit(1, large("first"));
+    let first = lab.submit(1, put_large("first", window, Copies::All));
     lab.work(Duration::from_millis(2_900));
     let held = lab.submit(1, put("key", Some("v"), Copies::All, &nobody()));
     lab.work(Duration::from_millis(100));
     assert_eq!(lab.outcome(first), Some(Event::Unknown { tag: first }));
 
     // The load goes on, and the link recovers.
-    lab.submit(1, large("next"));
+    lab.submit(1, put_large("next", window, Copies::All));
     lab.deliver_among(&[1, 2]);
     assert!(has_succeeded(&lab, held), "{:?}", lab.outcome(held));
 }
@@ -218,8 +211,7 @@ pub(crate) fn a_write_is_issued_once_a_transfer_has_removed_the_siblings_in_its_
     lab.put_unsent(2, "fills further chunks");
     lab.restart(2); // so it cannot send its pushes again
 
-    lab.meet(&[1, 2]);
-    lab.meet(&[1, 2]);
+    lab.meet_repeatedly(&[1, 2], 2);
     assert_eq!(lab.values(1, "key"), ["new"]);
 }
 
@@ -314,8 +306,7 @@ pub(crate) fn a_read_completes_when_the_tombstone_that_it_waits_for_is_purged() 
     lab.submit(1, put("other", Some("v"), Copies::One, &nobody()));
     let read = lab.submit(1, get("key", Copies::Majority, &nobody()));
     probe(&mut lab, 2);
-    let origin = lab.status(1).origin.expect("it has written");
-    lab.receive(2, 1, Message::Have { seen: clock(origin, 1) });
+    lab.receive(2, 1, Message::Have { seen: clock(lab.origin(1), 1) });
     lab.work(sync);
     assert_eq!(lab.outcome(read), None);
 
@@ -327,10 +318,9 @@ pub(crate) fn a_read_completes_when_the_tombstone_that_it_waits_for_is_purged() 
 pub(crate) fn a_write_is_issued_once_a_new_origin_is_durable() {
     let mut lab = Lab::new(2);
     lab.put(1, "earlier", "v", &nobody());
-    let origin = lab.status(1).origin.expect("it has written");
 
     lab.delay_disk(1, SECOND);
-    lab.receive(2, 1, Message::Have { seen: clock(origin, 9) }); // reveals that the disk has lost writes
+    lab.receive(2, 1, Message::Have { seen: clock(lab.origin(1), 9) }); // reveals that the disk has lost writes
     let write = lab.submit(1, put("key", Some("v"), Copies::One, &nobody()));
     assert_eq!(lab.status(1).origin, None);
 
@@ -345,13 +335,9 @@ pub(crate) fn a_held_write_is_not_rejected_for_siblings_while_its_window_is_full
         config.value_bytes_max = 16 << 20;
         config.siblings_max = 1;
     });
-    let large = |key: &'static str, bytes| {
-        let value = Some(vec![0; bytes].into());
-        Command::Put { key: key.into(), value, copies: Copies::All, seen: nobody() }
-    };
-    let first = lab.submit(1, large("first", 4 << 20));
+    let first = lab.submit(1, put_large("first", 4 << 20, Copies::All));
     let held = lab.submit(1, put("key", Some("new"), Copies::All, &nobody()));
-    let second = lab.submit(1, large("second", 16 << 20));
+    let second = lab.submit(1, put_large("second", 16 << 20, Copies::All));
     let sibling = lab.put(1, "key", "old", &nobody());
 
     // Node 2 acknowledges the first write and the sibling. The second write is issued, but not yet durable.
@@ -375,16 +361,14 @@ pub(crate) fn a_held_write_is_not_rejected_for_siblings_while_its_window_is_full
 
 #[test]
 fn held_writes_of_different_levels_are_issued_in_the_order_of_their_submission() {
-    let mut lab = Lab::with(2, |config| config.value_bytes_max = 4 << 20);
-    for copies in [Copies::All, Copies::Majority] {
-        let value = Some(vec![0; 4 << 20].into());
-        lab.submit(1, Command::Put { key: format!("{copies:?}").into(), value, copies, seen: nobody() });
-    }
+    let mut lab = Lab::with(2, |config| config.value_bytes_max = HUGE);
+    lab.submit(1, put_large("first", HUGE, Copies::All));
+    lab.submit(1, put_large("second", HUGE, Copies::Majority));
     lab.submit(1, put("key", Some("a"), Copies::All, &nobody()));
     lab.submit(1, put("key", Some("b"), Copies::Majority, &nobody()));
+    assert!(lab.values(1, "key").is_empty(), "both writes are held");
 
-    let origin = lab.status(1).origin.expect("it has written");
-    lab.receive(2, 1, Message::Have { seen: clock(origin, 2) });
+    lab.receive(2, 1, Message::Have { seen: clock(lab.origin(1), 2) });
     assert_eq!(lab.values(1, "key"), ["a", "b"]);
 }
 
@@ -393,46 +377,21 @@ fn anti_entropy_probes_all_peers_while_a_command_waits() {
     let mut lab = Lab::new(3);
     lab.submit(1, put("key", Some("v"), Copies::All, &nobody()));
     lab.work(SECOND / 10);
-    assert_eq!(lab.count(|envelope| envelope.from == 1 && !has_keys(envelope)), 2);
+
+    let probes = lab.flight.iter().filter(|envelope| envelope.from == 1 && !has_keys(envelope));
+    assert_eq!(probes.map(|probe| probe.to).collect::<Vec<_>>(), [2, 3]);
 }
 
-/// Submits writes of 1 MiB to node 1, and returns how many of them it admits.
-fn submit_large(lab: &mut Lab, writes: usize) -> usize {
-    let value = Some(vec![0; 1 << 20].into());
-    let before = lab.status(1).keys;
-    for nth in before..before + writes {
-        let key = nth.to_string().into();
-        lab.submit(1, Command::Put { key, value: value.clone(), copies: Copies::All, seen: nobody() });
-    }
-    lab.status(1).keys - before
-}
-
-/// The target is 1 s, or twice the lowest latency. That is 1.5 s after the first write, and 0 after the second.
-#[test]
-fn a_window_shrinks_to_what_is_acknowledged_within_its_target_and_at_most_doubles() {
-    let mut lab = Lab::with(2, |config| config.value_bytes_max = 1 << 20);
-    let origin = lab.status(1).origin.expect("it has started");
-    submit_large(&mut lab, 1);
-    lab.work(3 * SECOND / 2);
-    submit_large(&mut lab, 2);
-    lab.receive(2, 1, Message::Have { seen: clock(origin, 2) });
-
-    lab.work(2 * SECOND);
-    lab.receive(2, 1, Message::Have { seen: clock(origin, 3) });
-    assert_eq!(submit_large(&mut lab, 10), 2, "3 MiB have taken 2 s, so the window has 1.5 MiB");
-
-    lab.receive(2, 1, Message::Have { seen: clock(origin, 5) });
-    assert_eq!(lab.status(1).keys, 5 + 4, "the window grows only by the acknowledged 2 MiB");
-}
-
+/// The first write times out after 3 s, when the held one has 2 s left.
 #[test]
 fn after_a_timeout_any_message_rejects_the_held_writes() {
-    let mut lab = Lab::with(2, |config| config.value_bytes_max = 1 << 20);
-    submit_large(&mut lab, 4);
+    let mut lab = Lab::with(2, |config| config.value_bytes_max = HUGE);
+    lab.submit(1, put_large("first", HUGE, Copies::All));
     lab.work(2 * SECOND);
     let held = lab.submit(1, put("key", Some("v"), Copies::All, &nobody()));
-
     lab.work(SECOND);
+    assert_eq!(lab.outcome(held), None);
+
     lab.receive(2, 1, Message::Have { seen: Clock::default() });
     assert_eq!(lab.outcome(held).as_ref().and_then(refusal), Some(Refusal::Busy));
 }

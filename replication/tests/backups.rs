@@ -88,9 +88,7 @@ fn run(seed: u64) {
             _ => deliver(&mut lab, &mut rng, &mut late),
         }
     }
-    for _ in 0..10 {
-        lab.meet(&[1, 2, 3, 4]);
-    }
+    lab.meet_repeatedly(&[1, 2, 3, 4], 10);
     for (id, key) in (1..=NODES).flat_map(|id| KEYS.map(|key| (id, key))) {
         let values: BTreeSet<_> = lab.values(id, key).into_iter().collect();
         let expected = expected.get(key).cloned().unwrap_or_default();

@@ -10,6 +10,14 @@ use quorate_replication::{
 
 use crate::lab::{KEYS, Lab, get, got, nobody, put, refusal, stored};
 
+/// All three nodes have the value "old", which node 1 has written. Returns the token of its client.
+fn with_old_value() -> (Lab, Seen) {
+    let mut lab = Lab::new(3);
+    let seen = lab.put(1, "key", "old", &nobody());
+    lab.meet(&[1, 2, 3]);
+    (lab, seen)
+}
+
 #[test]
 pub(crate) fn a_deletion_without_a_read_is_rejected() {
     let mut lab = Lab::new(2);
@@ -111,9 +119,7 @@ pub(crate) fn steady_writes_of_a_key_do_not_starve_its_deletion() {
     for _ in 0..10 {
         let sent = core::mem::take(&mut lab.flight);
         writer = lab.put(1, "key", "new", &writer);
-        for envelope in sent {
-            lab.receive(envelope.from, envelope.to, envelope.message);
-        }
+        lab.receive_all(sent);
     }
     stored(lab.outcome(tag).expect("an outcome after two round trips"));
 }
@@ -121,9 +127,7 @@ pub(crate) fn steady_writes_of_a_key_do_not_starve_its_deletion() {
 /// Only node 1 has the first deletion when its client retries with more replicas.
 #[test]
 pub(crate) fn a_retried_deletion_is_on_as_many_nodes_as_it_asks_for() {
-    let mut lab = Lab::new(3);
-    let seen = lab.put(1, "key", "value", &nobody());
-    lab.meet(&[1, 2, 3]);
+    let (mut lab, seen) = with_old_value();
     lab.delete(1, "key", &seen);
     lab.flight.clear();
     let tag = lab.submit(1, put("key", None, Copies::All, &seen));
@@ -157,9 +161,7 @@ pub(crate) fn deletions_of_nothing_take_no_space() {
 
 #[test]
 pub(crate) fn a_deleted_value_does_not_come_back_through_a_node_that_was_away() {
-    let mut lab = Lab::new(3);
-    let seen = lab.put(1, "key", "old", &nobody());
-    lab.meet(&[1, 2, 3]);
+    let (mut lab, seen) = with_old_value();
     lab.delete(1, "key", &seen);
     lab.meet(&[1, 2]);
     assert_eq!(lab.status(1).deleted, 1, "node 3 has not seen the deletion, so it is kept");
@@ -184,9 +186,7 @@ pub(crate) fn a_deleted_value_does_not_come_back_through_a_late_message() {
 
 #[test]
 pub(crate) fn a_deleted_value_does_not_come_back_through_an_old_backup_of_a_disk() {
-    let mut lab = Lab::new(3);
-    let seen = lab.put(1, "key", "old", &nobody());
-    lab.meet(&[1, 2, 3]);
+    let (mut lab, seen) = with_old_value();
     let copy = lab.image(3);
     lab.delete(1, "key", &seen);
     lab.meet(&[1, 2, 3]);
@@ -218,17 +218,14 @@ pub(crate) fn a_node_that_lost_its_disk_learns_which_tombstones_are_purged() {
 /// Read repair sends the others the values that they lack. Node 3 also lacks a purged tombstone.
 #[test]
 pub(crate) fn a_read_does_not_hide_a_purged_tombstone_from_an_old_backup_of_a_disk() {
-    let mut lab = Lab::new(3);
-    let seen = lab.put(1, "key", "old", &nobody());
-    lab.meet(&[1, 2, 3]);
+    let (mut lab, seen) = with_old_value();
     let copy = lab.image(3);
     lab.delete(1, "key", &seen);
     lab.meet(&[1, 2, 3]);
     lab.start_from(3, copy);
     lab.deliver(|envelope| envelope.from == 3);
     lab.flight.clear();
-    lab.put(1, "other", "value", &nobody());
-    lab.flight.clear();
+    lab.put_lost(1, "other", "value");
     lab.submit(1, get("other", Copies::Majority, &nobody()));
     lab.deliver(|envelope| !matches!(envelope.message, Message::Answer { .. }) || envelope.to == 1);
     lab.meet(&[1, 2, 3]);
@@ -240,9 +237,7 @@ pub(crate) fn a_read_does_not_hide_a_purged_tombstone_from_an_old_backup_of_a_di
 /// node 3.
 #[test]
 pub(crate) fn a_tombstone_that_only_others_have_purged_is_kept() {
-    let mut lab = Lab::new(3);
-    let seen = lab.put(1, "key", "old", &nobody());
-    lab.meet(&[1, 2, 3]);
+    let (mut lab, seen) = with_old_value();
     lab.put(3, "key", "beside", &nobody());
     lab.deliver_among(&[1, 3]);
     let copy = lab.image(3);
@@ -266,8 +261,7 @@ pub(crate) fn a_tombstone_is_purged_once_all_have_seen_it() {
     lab.delete(1, "key", &seen);
     lab.meet(&[1, 2]);
     assert_eq!([lab.status(1).deleted, lab.status(2).deleted], [1, 1]);
-    lab.meet(&[1, 2, 3]);
-    lab.meet(&[1, 2, 3]);
+    lab.meet_repeatedly(&[1, 2, 3], 2);
     for id in 1..=3 {
         assert_eq!((lab.status(id).deleted, lab.status(id).keys, lab.status(id).bytes), (0, 0, 0));
         lab.restart(id);
@@ -294,9 +288,7 @@ pub(crate) fn steady_deletions_on_all_nodes_leave_few_tombstones() {
 #[test]
 pub(crate) fn a_purge_does_not_complete_an_open_read() {
     let [reader, second, third] = [1, 2, 3];
-    let mut lab = Lab::new(3);
-    let seen = lab.put(reader, "key", "old", &nobody());
-    lab.meet(&[1, 2, 3]);
+    let (mut lab, seen) = with_old_value();
 
     // The second node responds to the read before it has the tombstone.
     lab.submit(reader, put("key", None, Copies::Majority, &seen));
@@ -308,7 +300,7 @@ pub(crate) fn a_purge_does_not_complete_an_open_read() {
     lab.submit(third, put("key", Some("new"), Copies::Majority, &nobody()));
     lab.flight.retain(|envelope| envelope.from != third || envelope.to != reader);
     let other_read = lab.submit(third, get("key", Copies::Majority, &nobody()));
-    lab.deliver(|envelope| envelope.from != reader && envelope.to != reader);
+    lab.deliver(|envelope| !envelope.involves(reader));
     assert_eq!(got(lab.outcome(other_read).expect("a majority has responded")).0, ["old", "new"]);
 
     // Both acknowledge the tombstone. The reader's anti-entropy is due before it has fetched the write.

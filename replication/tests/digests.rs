@@ -2,13 +2,10 @@
 
 use core::time::Duration;
 
-use quorate_replication::{
-    Clock,
-    store::{Copies, Message},
-};
+use quorate_replication::store::{Copies, Message};
 use quorate_sim::harness::digest;
 
-use crate::lab::{KEYS, Lab, clock, get, has_keys, nobody, put};
+use crate::lab::{KEYS, Lab, TRANSFER, ask, clock, get, nobody, put};
 
 /// The digest of node 1 after it has written ten keys, and after these steps.
 fn digest_after(steps: impl Fn(&mut Lab)) -> u64 {
@@ -20,7 +17,7 @@ fn digest_after(steps: impl Fn(&mut Lab)) -> u64 {
 
 /// Node 1 begins a sync that never ends, and then gets an acknowledgement for each of these numbers of writes.
 fn acknowledge_during_sync(lab: &mut Lab, counts: &[u64]) {
-    let origin = lab.status(1).origin.expect("it has written");
+    let origin = lab.origin(1);
     lab.delay_disk(1, Duration::MAX);
     lab.submit(1, put("key", Some("value"), Copies::One, &nobody()));
     for count in counts {
@@ -28,55 +25,55 @@ fn acknowledge_during_sync(lab: &mut Lab, counts: &[u64]) {
     }
 }
 
+/// Asserts that the digest differs after these steps with the variants 1 and 2.
+fn assert_digest_includes(part: &str, steps: impl Fn(&mut Lab, u8)) {
+    assert_ne!(digest_after(|lab| steps(lab, 1)), digest_after(|lab| steps(lab, 2)), "{part}");
+}
+
 #[test]
 fn states_that_differ_in_one_part_have_different_digests() {
-    let parts: [fn(&mut Lab, u8); 6] = [
-        |lab, variant| {
-            lab.put(1, "stored", KEYS[usize::from(variant)], &nobody());
-            lab.restart(1);
-        },
-        |lab, variant| {
-            lab.submit(1, get(KEYS[usize::from(variant)], Copies::All, &nobody()));
-        },
-        |lab, variant| {
-            let origin = lab.status(2).origin.expect("it has started");
-            lab.receive(2, 1, Message::Have { seen: clock(origin, variant.into()) });
-            lab.receive(2, 1, Message::Have { seen: clock(origin, 3) });
-        },
-        |lab, variant| {
-            acknowledge_during_sync(lab, &[variant.into()]);
-            acknowledge_during_sync(lab, &[3]);
-        },
-        |lab, variant| {
-            let round = (0b110 << 61) | u64::from(variant);
-            lab.receive(2, 1, Message::Ask { seen: Clock::default(), after: None, round });
-        },
-        |lab, variant| {
-            lab.put_unsent(2, KEYS[usize::from(variant)]);
-            lab.restart(1);
-            lab.deliver(|envelope| !has_keys(envelope));
-            let early_chunk = lab.flight.iter().rfind(|envelope| envelope.to == 1).expect("a chunk");
-            lab.receive(2, 1, early_chunk.message.clone());
-        },
-    ];
-    for (nth, part) in parts.into_iter().enumerate() {
-        assert_ne!(digest_after(|lab| part(lab, 1)), digest_after(|lab| part(lab, 2)), "part {nth}");
-    }
+    let text = |variant| KEYS[usize::from(variant)];
+
+    assert_digest_includes("a stored value", |lab, variant| {
+        lab.put(1, "stored", text(variant), &nobody());
+        lab.restart(1);
+    });
+    assert_digest_includes("an open read", |lab, variant| {
+        lab.submit(1, get(text(variant), Copies::All, &nobody()));
+    });
+    assert_digest_includes("a peer's earlier clock that waits for its writes", |lab, variant| {
+        lab.receive(2, 1, Message::Have { seen: clock(lab.origin(2), variant.into()) });
+        lab.receive(2, 1, Message::Have { seen: clock(lab.origin(2), 3) });
+    });
+    assert_digest_includes("a peer's earlier clock that waits for the disk", |lab, variant| {
+        acknowledge_during_sync(lab, &[variant.into()]);
+        acknowledge_during_sync(lab, &[3]);
+    });
+    assert_digest_includes("the round of a transfer to a peer", |lab, variant| {
+        lab.receive(2, 1, ask(TRANSFER | u64::from(variant)));
+    });
+    assert_digest_includes("a chunk that waits for an earlier one", |lab, variant| {
+        lab.put_unsent(2, text(variant));
+        lab.begin_transfer(1);
+        let early_chunk = lab.flight.iter().rfind(|envelope| envelope.to == 1).expect("a chunk");
+        lab.receive(2, 1, early_chunk.message.clone());
+    });
 }
 
 /// Otherwise its memory would grow with each message.
 #[test]
 fn a_node_keeps_only_the_last_new_acknowledgement_for_each_unsynced_record() {
-    let digest = |first: &[u64], second: &[u64], third: &[u64]| {
+    // One write is acknowledged and durable. Then acknowledgements arrive after each of two unsynced records.
+    let digest = |after_first: &[u64], after_second: &[u64]| {
         digest_after(|lab| {
-            acknowledge_during_sync(lab, first);
+            acknowledge_during_sync(lab, &[1]);
             lab.delay_disk(1, Duration::ZERO);
-            acknowledge_during_sync(lab, second);
-            acknowledge_during_sync(lab, third);
+            acknowledge_during_sync(lab, after_first);
+            acknowledge_during_sync(lab, after_second);
         })
     };
-    assert_eq!(digest(&[1], &[2, 3], &[]), digest(&[1], &[3], &[]));
-    assert_eq!(digest(&[1], &[1], &[]), digest(&[1], &[], &[]));
-    assert_eq!(digest(&[1], &[2], &[2]), digest(&[1], &[2], &[]));
-    assert_eq!(digest(&[1], &[2, 1], &[]), digest(&[1], &[3, 1], &[]));
+    assert_eq!(digest(&[2, 3], &[]), digest(&[3], &[]), "a later one replaces an earlier one");
+    assert_eq!(digest(&[2, 1], &[]), digest(&[3, 1], &[]), "so does one that was overtaken");
+    assert_eq!(digest(&[1], &[]), digest(&[], &[]), "the duplicate of one that counts is dropped");
+    assert_eq!(digest(&[2], &[2]), digest(&[2], &[]), "the duplicate of one that waits is dropped");
 }

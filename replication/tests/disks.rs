@@ -4,12 +4,11 @@ use core::time::Duration;
 
 use bytes::Bytes;
 use quorate_machine::{Durable, NodeId};
-use quorate_replication::{
-    Few,
-    store::{Command, Config, Copies, Image, Message, Record, RecordError, RecoverError, Refusal, Store},
+use quorate_replication::store::{
+    Command, Config, Copies, Image, Message, Record, RecordError, RecoverError, Refusal, Store,
 };
 
-use crate::lab::{Envelope, Lab, asks_for_next_part, get, got, nobody, put, refusal, stored};
+use crate::lab::{Envelope, Lab, RESENT_PUSH, asks_for_next_part, get, got, nobody, put, refusal, stored};
 
 #[test]
 pub(crate) fn a_node_that_lost_its_disk_gets_everything_and_a_new_origin() {
@@ -59,8 +58,7 @@ pub(crate) fn a_node_with_an_old_backup_of_its_disk_takes_a_new_origin() {
 #[test]
 pub(crate) fn a_node_that_lost_its_disk_vouches_for_no_read_until_all_have_answered() {
     let mut lab = Lab::new(3);
-    let write = lab.run(1, put("key", Some("value"), Copies::Majority, &nobody()), &[1, 2]);
-    stored(write);
+    stored(lab.run(1, put("key", Some("value"), Copies::Majority, &nobody()), &[1, 2]));
     lab.wipe(2);
     for reader in [2, 3] {
         let read = lab.run(reader, get("key", Copies::Majority, &nobody()), &[2, 3]);
@@ -183,8 +181,7 @@ pub(crate) fn a_member_is_replaced_by_a_new_one() {
 /// Node 1 is rolled back by two writes, of which node 2 has received only the second. Returns that push.
 fn roll_back_before_an_early_push(lab: &mut Lab) -> Message {
     let backup = lab.image(1);
-    lab.put(1, "lost", "value", &nobody());
-    lab.flight.clear();
+    lab.put_lost(1, "lost", "value");
     lab.put(1, "stale", "value", &nobody());
     let push = lab.flight[0].message.clone();
     lab.deliver(|envelope| envelope.to == 2);
@@ -212,8 +209,6 @@ pub(crate) fn an_early_push_from_before_a_rollback_does_not_replace_a_new_write(
 /// A response to a request for a gap arrives after the transfer that has shown its write to be lost.
 #[test]
 pub(crate) fn a_late_response_from_before_a_rollback_does_not_replace_a_new_write() {
-    const RESENT_PUSH: u64 = (0b101 << 61) | (1 << 57);
-
     let mut lab = Lab::new(2);
     let Message::Tell(changes) = roll_back_before_an_early_push(&mut lab) else { panic!("it is no push") };
     lab.receive(1, 2, Message::Answer { round: RESENT_PUSH, vouches: false, changes });
@@ -224,8 +219,7 @@ pub(crate) fn a_late_response_from_before_a_rollback_does_not_replace_a_new_writ
 #[test]
 fn the_early_pushes_of_a_lost_disk_are_freed() {
     let mut lab = Lab::new(2);
-    lab.put(1, "lost", "value", &nobody());
-    lab.flight.clear();
+    lab.put_lost(1, "lost", "value");
     let value = Bytes::from(vec![7; 1_000]);
     let key = "early".into();
     lab.write(1, Command::Put { key, value: Some(value.clone()), copies: Copies::One, seen: nobody() });
@@ -244,12 +238,7 @@ pub(crate) fn the_early_pushes_of_a_lost_disk_are_freed_under_load() {
 
     let ids = [0, 1, 2].map(NodeId);
     let [_, writer, wiped] = ids;
-    let write = |key: String, value| Command::Put {
-        key: key.into(),
-        value: Some(value),
-        copies: Copies::One,
-        seen: nobody(),
-    };
+    let write = |key: &str| put(key.to_owned(), Some("value"), Copies::One, &nobody());
     let mut lab = quorate_machine::Lab::<Store>::new();
     for id in ids {
         lab.start(id, Config::new(id, ids)).expect("the defaults are valid");
@@ -258,10 +247,11 @@ pub(crate) fn the_early_pushes_of_a_lost_disk_are_freed_under_load() {
 
     let value = Bytes::from(vec![7; 600]);
     lab.lose(|_, _, _| true);
-    lab.submit(wiped, write("lost".into(), "value".into()));
+    lab.submit(wiped, write("lost"));
     lab.run(MILLI);
     lab.lose(|_, _, _| false);
-    lab.submit(wiped, write("early".into(), value.clone()));
+    let key = "early".into();
+    lab.submit(wiped, Command::Put { key, value: Some(value.clone()), copies: Copies::One, seen: nobody() });
     lab.run(MILLI);
     lab.crash(wiped);
     lab.replace_disk(wiped, Image::default());
@@ -274,12 +264,12 @@ pub(crate) fn the_early_pushes_of_a_lost_disk_are_freed_under_load() {
         lab.delay_disk(id, 5 * MILLI);
     }
     for nth in 0..1_000 {
-        lab.submit(writer, write(format!("a{nth}"), "value".into()));
+        lab.submit(writer, write(&format!("a{nth}")));
         if nth == 300 {
             lab.start(wiped, Config::new(wiped, ids)).expect("the defaults are valid");
         }
         if nth >= 300 {
-            lab.submit(wiped, write(format!("b{nth}"), "value".into()));
+            lab.submit(wiped, write(&format!("b{nth}")));
         }
         lab.run(MILLI);
     }
@@ -289,22 +279,15 @@ pub(crate) fn the_early_pushes_of_a_lost_disk_are_freed_under_load() {
 }
 
 #[test]
-fn a_wal_that_lacks_a_delta_is_rejected() {
-    let second = Lab::new(2).put_unsent(1, "value").remove(1);
-    let Message::Tell(changes) = second.message else { panic!("it is no push") };
+fn an_image_takes_the_values_of_a_delta_unless_the_wal_lacks_an_earlier_one() {
+    let from = NodeId(1);
+    let image_with = |nth_push, value| {
+        let push = Lab::new(2).put_unsent(1, value).remove(nth_push);
+        let Message::Tell(changes) = push.message else { panic!("it is no push") };
+        let mut image = Image::default();
+        Store::absorb(&mut image, Record::Learned { from, is_answer: false, changes }).map(|()| image)
+    };
 
-    let record = Record::Learned { from: NodeId(1), is_answer: false, changes };
-    let gap = RecordError::Gap { from: NodeId(1) };
-    assert_eq!(Store::absorb(&mut Image::default(), record), Err(gap.into()));
-}
-
-#[test]
-fn images_with_different_values_are_unequal() {
-    let [first, second] = ["one", "two"].map(|value| {
-        let mut lab = Lab::new(1);
-        lab.put_unsent(1, value);
-        lab.image(1)
-    });
-    assert_ne!(first, second);
-    assert_ne!(Few::one("one"), Few::one("two"));
+    assert_ne!(image_with(0, "one"), image_with(0, "two"), "the images differ only in a value");
+    assert_eq!(image_with(1, "one"), Err(RecordError::Gap { from }.into()));
 }

@@ -3,13 +3,12 @@
 
 use core::time::Duration;
 
-use bytes::Bytes;
 use quorate_machine::Chance;
-use quorate_replication::store::{Command, Copies};
+use quorate_replication::store::Copies;
 use quorate_sim::overload::{Cluster, IDS, Scenario, Transport, Workload};
 
 use crate::{
-    lab::nobody,
+    lab::put_large,
     links::{LATE, Quorums, VALUE_BYTES, after_outage, catch_up, traffic_with_reads, wan},
 };
 
@@ -159,10 +158,8 @@ pub(crate) fn a_burst_that_waits_for_no_peer_does_not_overflow_the_links() {
 }
 
 fn write_burst(cluster: &mut Cluster<Quorums>, bytes: usize, copies: Copies) {
-    let value = Some(Bytes::from(vec![7; VALUE_BYTES]));
     for nth in 0..bytes / VALUE_BYTES {
-        let key = format!("burst {nth}").into();
-        cluster.lab.submit(IDS[0], Command::Put { key, value: value.clone(), copies, seen: nobody() });
+        cluster.lab.submit(IDS[0], put_large(format!("burst {nth}"), VALUE_BYTES, copies));
     }
 }
 

@@ -6,9 +6,8 @@ use core::{mem, time::Duration};
 use bytes::Bytes;
 use quorate_replication::store::{Command, Copies, Event, Message};
 
-use crate::lab::{Envelope, Lab, has_keys, nobody, put};
+use crate::lab::{Envelope, GAP, KIND_MASK, Lab, TRANSFER, has_keys, nobody, put};
 
-const INTERVAL: Duration = Duration::from_millis(100);
 const LATENCY: Duration = Duration::from_micros(500);
 
 /// Runs a fast network for half a second. It delivers the messages that the filter allows, which may be at most this many.
@@ -21,41 +20,31 @@ fn run(lab: &mut Lab, messages_max: usize, mut allows: impl FnMut(&Envelope) -> 
         assert!(messages <= messages_max, "{messages} messages were sent");
 
         lab.work(LATENCY);
-        for Envelope { from, to, message } in arriving {
-            lab.receive(from, to, message);
-        }
+        lab.receive_all(arriving);
     }
 }
 
-const fn involves(envelope: &Envelope, id: u64) -> bool {
-    envelope.from == id || envelope.to == id
-}
-
 fn rejects_gap(envelope: &Envelope) -> bool {
-    matches!(envelope.message, Message::Answer { round, .. } if round >> 61 == 0b101) && !has_keys(envelope)
+    matches!(envelope.message, Message::Answer { round, .. } if round & KIND_MASK == GAP)
+        && !has_keys(envelope)
 }
 
 const fn is_transfer(envelope: &Envelope) -> bool {
-    matches!(envelope.message, Message::Answer { round, .. } if round >> 61 == 0b110)
+    matches!(envelope.message, Message::Answer { round, .. } if round & KIND_MASK == TRANSFER)
 }
 
 /// Node 1 gets three writes of node 2 in one delta, which it keeps like a push. Node 3 has only the second push, so both
 /// of its gaps are in that delta.
 fn cut_three_writes_in_two_ways(lab: &mut Lab) {
-    lab.put(2, "first", "value", &nobody());
-    lab.flight.clear();
+    lab.put_lost(2, "first", "value");
     lab.put(2, "second", "value", &nobody());
     lab.flight.retain(|envelope| envelope.to == 3);
     let second_push = lab.flight.remove(0);
-    lab.put(2, "third", "value", &nobody());
-    lab.flight.clear();
+    lab.put_lost(2, "third", "value");
 
     // After a restart, node 2 has no pushes to send again, so node 1 requests a transfer.
     lab.restart(2);
-    for _ in 0..3 {
-        lab.work(INTERVAL);
-        lab.deliver(|envelope| !involves(envelope, 3) && !has_keys(envelope));
-    }
+    lab.deliver_for(3, |envelope| !envelope.involves(3) && !has_keys(envelope));
     lab.flight.retain(has_keys);
 
     // The new process has not requested that transfer.
@@ -75,7 +64,7 @@ pub(crate) fn a_response_that_overlaps_an_early_push_is_applied() {
     let mut has_transfer = false;
     run(&mut lab, 100, |envelope| {
         has_transfer |= is_transfer(envelope) && envelope.to == 3;
-        !involves(envelope, 2)
+        !envelope.involves(2)
     });
     assert_eq!(lab.status(3).keys, 3);
     assert!(!has_transfer, "the response was dropped");
@@ -87,7 +76,7 @@ pub(crate) fn responses_that_overlap_an_early_push_do_not_multiply() {
     let mut lab = Lab::new(3);
     cut_three_writes_in_two_ways(&mut lab);
     let tag = lab.submit(1, put("key", Some("value"), Copies::Majority, &nobody()));
-    run(&mut lab, 100, |envelope| !involves(envelope, 2));
+    run(&mut lab, 100, |envelope| !envelope.involves(2));
     assert!(matches!(lab.outcome(tag), Some(Event::Stored { .. })));
 }
 
@@ -100,7 +89,7 @@ pub(crate) fn a_transfer_replaces_a_response_that_can_be_neither_applied_nor_hel
     cut_three_writes_in_two_ways(&mut lab);
 
     let tag = lab.submit(1, put("key", Some("value"), Copies::Majority, &nobody()));
-    run(&mut lab, 100, |envelope| !involves(envelope, 2) && !rejects_gap(envelope));
+    run(&mut lab, 100, |envelope| !envelope.involves(2) && !rejects_gap(envelope));
     assert!(matches!(lab.outcome(tag), Some(Event::Stored { .. })));
 }
 
@@ -113,8 +102,7 @@ pub(crate) fn responses_that_overlap_an_early_chunk_do_not_multiply() {
         tokens.push(lab.write(1, put(key.to_string(), Some(VALUE), Copies::One, &nobody())));
     }
     lab.flight.clear();
-    lab.restart(2);
-    lab.deliver(|envelope| !has_keys(envelope));
+    lab.begin_transfer(2);
     let chunks = mem::take(&mut lab.flight);
 
     // Most keys get new versions, so the sender's next process cuts the same transfer at other places.
@@ -172,7 +160,7 @@ pub(crate) fn a_response_drains_the_full_buffer_of_early_pushes() {
     run(&mut lab, 20_000, |envelope| {
         let is_response = matches!(envelope.message, Message::Answer { .. }) && has_keys(envelope);
         repeated += usize::from(is_response && envelope.to == 5);
-        involves(envelope, 5)
+        envelope.involves(5)
     });
     assert_eq!(lab.status(5).keys, 4 * WRITES);
     assert!(repeated <= 40, "{repeated} deltas were sent again");
@@ -191,7 +179,7 @@ pub(crate) fn a_transfer_replaces_a_response_that_the_full_buffer_drops() {
     let mut has_transfer = false;
     run(&mut lab, 20_000, |envelope| {
         has_transfer |= is_transfer(envelope) && envelope.to == 5;
-        involves(envelope, 5)
+        envelope.involves(5)
     });
     assert_eq!(lab.status(5).keys, 4 * WRITES);
     assert!(has_transfer, "node 5 has only repeated its requests");

@@ -2,33 +2,25 @@
 
 use core::time::Duration;
 
-use bytes::Bytes;
 use quorate_replication::{
-    Clock, NodeId, Origin,
-    store::{Command, Copies, Event, Message},
+    Clock, Origin,
+    store::{Copies, Event, Message},
 };
 
-use crate::lab::{Envelope, KEYS, Lab, asks_for_gap, clock, clocks, has_keys, nobody, put};
+use crate::{
+    lab::{
+        Envelope, GAP, KEYS, Lab, ONE_CHUNK, RESENT_PUSH, TRANSFER, ask, asks_for_gap, asks_for_transfer,
+        clock, clocks, has_keys, incarnations, nobody, put,
+    },
+    transfers::with_chunks_in_flight,
+};
 
 const INTERVAL: Duration = Duration::from_millis(100);
-
-pub(crate) const fn is_transfer_request(envelope: &Envelope) -> bool {
-    matches!(envelope.message, Message::Ask { round, .. } if round >> 62 == 0b11)
-}
 
 /// Delivers everything without keys, and counts the messages with keys that are in flight then.
 fn deltas_in_flight(lab: &mut Lab) -> usize {
     lab.deliver(|envelope| !has_keys(envelope));
     lab.flight.len()
-}
-
-/// Node 1 writes values of 64 KiB, each of which fills a message.
-fn write_large(lab: &mut Lab, count: usize) {
-    let value = Some(Bytes::from(vec![7; 64 << 10]));
-    for key in 0..count {
-        let key = key.to_string().into();
-        lab.write(1, Command::Put { key, value: value.clone(), copies: Copies::One, seen: nobody() });
-    }
 }
 
 #[test]
@@ -67,18 +59,15 @@ pub(crate) fn the_author_learns_that_its_relayed_write_has_arrived() {
     lab.deliver_among(&[1, 3]);
 
     lab.put(1, "later", "value", &nobody());
-    lab.deliver(|envelope| envelope.from != 3 && envelope.to != 3);
+    lab.deliver(|envelope| !envelope.involves(3));
     lab.deliver(|envelope| envelope.from == 2);
     assert!(matches!(lab.outcome(tag), Some(Event::Stored { .. })));
 }
 
 /// As on a transport with one stream per message, the probes of 3 s overtake ten pushes.
 fn overtake_pushes(lab: &mut Lab) {
-    write_large(lab, 10);
-    for _ in 0..30 {
-        lab.work(INTERVAL);
-        lab.deliver(|envelope| !has_keys(envelope));
-    }
+    lab.write_large(1, 10);
+    lab.deliver_for(30, |envelope| !has_keys(envelope));
 }
 
 #[test]
@@ -97,8 +86,7 @@ pub(crate) fn a_minute_after_needless_requests_a_gap_is_requested_immediately() 
     lab.work(Duration::from_secs(60));
     lab.flight.clear();
 
-    lab.put(1, "lost", "value", &nobody());
-    lab.flight.clear();
+    lab.put_lost(1, "lost", "value");
     lab.put(1, "early", "value", &nobody());
     lab.deliver(|_| true);
     assert_eq!(lab.values(2, "early"), ["value"]);
@@ -107,8 +95,7 @@ pub(crate) fn a_minute_after_needless_requests_a_gap_is_requested_immediately() 
 #[test]
 pub(crate) fn a_response_that_is_only_queued_is_not_requested_again() {
     let mut lab = Lab::new(2);
-    lab.put(1, "lost", "value", &nobody());
-    lab.flight.clear();
+    lab.put_lost(1, "lost", "value");
     lab.put(1, "early", "value", &nobody());
     lab.deliver(|envelope| envelope.to == 2);
 
@@ -122,8 +109,7 @@ pub(crate) fn a_response_that_is_only_queued_is_not_requested_again() {
 #[test]
 pub(crate) fn a_gap_is_requested_again_only_when_the_disk_can_take_it() {
     let mut lab = Lab::with(2, |config| config.requests_max = 2);
-    lab.put(1, "lost", "value", &nobody());
-    lab.flight.clear();
+    lab.put_lost(1, "lost", "value");
     lab.put(1, "early", "value", &nobody());
     lab.deliver(|envelope| envelope.to == 2);
 
@@ -147,11 +133,11 @@ pub(crate) fn a_gap_is_requested_again_only_when_the_disk_can_take_it() {
 pub(crate) fn a_long_gap_is_left_to_a_transfer() {
     for (writes, is_long) in [(10, false), (40, true)] {
         let mut lab = Lab::new(2);
-        write_large(&mut lab, writes);
+        lab.write_large(1, writes);
         lab.flight.clear();
         lab.work(INTERVAL);
 
-        lab.deliver(|envelope| !is_transfer_request(envelope));
+        lab.deliver(|envelope| !asks_for_transfer(envelope));
         assert_eq!(lab.status(2).keys, if is_long { 1 } else { writes });
         lab.deliver(|_| true);
         assert_eq!(lab.status(2).keys, writes);
@@ -167,7 +153,7 @@ pub(crate) fn a_transfer_brings_the_pushes_that_no_peer_has_kept() {
     lab.flight.clear();
     lab.work(INTERVAL);
 
-    lab.deliver(|envelope| !is_transfer_request(envelope));
+    lab.deliver(|envelope| !asks_for_transfer(envelope));
     assert_eq!(lab.status(2).keys, 0);
     lab.deliver(|_| true);
     assert_eq!(lab.status(2).keys, 1);
@@ -176,11 +162,7 @@ pub(crate) fn a_transfer_brings_the_pushes_that_no_peer_has_kept() {
 /// Node 1 may have begun to count towards read quorums since it cut the chunk.
 #[test]
 pub(crate) fn a_chunk_that_is_sent_again_does_not_count_for_a_read() {
-    let mut lab = Lab::with(2, |config| config.message_bytes_max = 100);
-    lab.put_unsent(1, "value");
-    lab.restart(2);
-    lab.deliver(|envelope| !has_keys(envelope));
-
+    let mut lab = with_chunks_in_flight(100);
     lab.flight.remove(3);
     lab.deliver(has_keys);
     assert_eq!(deltas_in_flight(&mut lab), 1);
@@ -191,20 +173,22 @@ pub(crate) fn a_chunk_that_is_sent_again_does_not_count_for_a_read() {
 
 #[test]
 fn a_request_for_an_impossible_gap_gets_only_a_clock() {
-    const GAP: u64 = 0b101 << 61;
-    const TRANSFER: u64 = 0b110 << 61;
+    const WRITES_MAX: u64 = (1 << 28) - 1;
+    let gap_of = |writes: u64| GAP | (writes << 28);
 
     let mut lab = Lab::new(2);
     lab.put(1, "key", "value", &nobody());
-    let origin = lab.status(1).origin.expect("it has started");
-    let cases = [(None, 1), (Some(1), 0), (Some(2), 1), (Some(u64::MAX), (1 << 28) - 1)];
-    let rounds = cases.map(|(first, writes)| (first, GAP | (writes << 28)));
-
-    for (first, round) in rounds.into_iter().chain([(Some(u64::MAX), TRANSFER)]) {
-        let after = first.map(|first| Box::new(clock(origin, first)));
+    for (case, first_write, round) in [
+        ("no first write", None, gap_of(1)),
+        ("no writes", Some(1), gap_of(0)),
+        ("a future write", Some(2), gap_of(1)),
+        ("an end that overflows", Some(u64::MAX), gap_of(WRITES_MAX)),
+        ("a transfer after the last possible write", Some(u64::MAX), TRANSFER),
+    ] {
+        let after = first_write.map(|first| Box::new(clock(lab.origin(1), first)));
         lab.flight.clear();
         lab.receive(2, 1, Message::Ask { seen: Clock::default(), after, round });
-        assert!(matches!(&lab.flight[..], [response] if !has_keys(response)), "{:?}", lab.flight);
+        assert!(matches!(&lab.flight[..], [response] if !has_keys(response)), "{case}: {:?}", lab.flight);
     }
 }
 
@@ -238,12 +222,9 @@ pub(crate) fn a_node_relays_a_push_that_only_one_of_its_peers_lacks() {
     lab.flight.clear();
     lab.delay_disk(2, Duration::ZERO);
 
-    for _ in 0..5 {
-        lab.work(INTERVAL);
-        lab.deliver(|envelope| {
-            matches!((envelope.from, envelope.to), (2, 4) | (4, 2)) && !is_transfer_request(envelope)
-        });
-    }
+    lab.deliver_for(5, |envelope| {
+        matches!((envelope.from, envelope.to), (2, 4) | (4, 2)) && !asks_for_transfer(envelope)
+    });
     assert_eq!(lab.values(4, "key"), ["value"]);
 }
 
@@ -261,7 +242,7 @@ fn a_duplicate_is_acknowledged_during_a_sync_and_causes_no_record() {
     lab.submit(2, put("own", Some("value"), Copies::One, &nobody()));
 
     lab.receive(1, 2, push);
-    assert_eq!(lab.count(is_ack), 2);
+    assert_eq!(lab.count(is_ack), 2, "one for the push, and one for its duplicate");
 
     lab.meet(&[1, 2]);
     assert_eq!(lab.unsynced(2).count(), 1, "responses to probes cause no record either");
@@ -273,7 +254,7 @@ fn a_relayed_push_is_acknowledged_to_its_author() {
     let push = lab.put_unsent(3, "value").remove(0);
     let Message::Tell(changes) = push.message else { panic!("it is no push") };
 
-    lab.receive(1, 2, Message::Answer { round: (0b101 << 61) | (1 << 57), vouches: false, changes });
+    lab.receive(1, 2, Message::Answer { round: RESENT_PUSH, vouches: false, changes });
     assert_eq!(lab.count(|envelope| is_ack(envelope) && envelope.to == 3), 1);
 }
 
@@ -290,26 +271,35 @@ fn a_push_does_not_replace_the_acknowledgement_of_a_later_record() {
     assert!(matches!(lab.outcome(tag), Some(Event::Stored { .. })));
 }
 
-/// Node 1 reports this many writes of each of many new origins. Returns the number of requests for gaps.
-fn report_writes(lab: &mut Lab, lives: u64, writes: u64) -> usize {
-    let origin = |life| Origin { node: NodeId(if life < 300 { 1 } else { 3 }), life };
-    let counts: Vec<_> = (0..lives).map(|life| (origin(life), writes)).collect();
-    lab.receive(1, 2, Message::Have { seen: clocks(&counts) });
-    lab.work(INTERVAL);
+/// Node 1 reports one write of each origin, and then two. Returns the number of requests for gaps.
+fn requests_for_growing_gaps(mut lab: Lab, origins: &[(Origin, u64)]) -> usize {
+    for writes in [1, 2] {
+        let counts: Vec<_> = origins.iter().map(|(origin, _)| (*origin, writes)).collect();
+        lab.receive(1, 2, Message::Have { seen: clocks(&counts) });
+        lab.work(INTERVAL);
+    }
     lab.count(asks_for_gap)
 }
 
+/// Node 2 has requested a lost push, and needed the response.
+fn after_useful_response() -> Lab {
+    let mut lab = Lab::new(2);
+    lab.flight = lab.put_unsent(1, "value").split_off(1);
+    lab.deliver(|_| true);
+    lab
+}
+
 #[test]
-fn a_growing_gap_is_requested_again_only_after_a_useful_response_and_up_to_256_requests() {
-    for (was_useful, lives, requests) in [(false, 1, 1), (true, 1, 2), (true, 400, 256)] {
-        let mut lab = Lab::new(2);
-        if was_useful {
-            lab.flight = lab.put_unsent(1, "value").split_off(1);
-            lab.deliver(|_| true);
-        }
-        report_writes(&mut lab, lives, 1);
-        assert_eq!(report_writes(&mut lab, lives, 2), requests, "{was_useful}, {lives} origins");
-    }
+fn a_growing_gap_is_requested_again_only_after_a_useful_response() {
+    assert_eq!(requests_for_growing_gaps(Lab::new(2), &incarnations(1, 1)), 1);
+    assert_eq!(requests_for_growing_gaps(after_useful_response(), &incarnations(1, 1)), 2);
+}
+
+/// The guide states this limit.
+#[test]
+fn at_most_256_gaps_are_requested_concurrently() {
+    let own_and_relayed = [incarnations(1, 300), incarnations(3, 100)].concat();
+    assert_eq!(requests_for_growing_gaps(after_useful_response(), &own_and_relayed), 256);
 }
 
 /// One gap is requested, and the other one waits.
@@ -321,9 +311,9 @@ fn the_rejection_of_another_request_starts_no_transfer() {
     lab.flight.remove(0);
     lab.deliver(has_keys);
 
-    lab.receive(2, 1, Message::Ask { seen: Clock::default(), after: None, round: 0b101 << 61 });
+    lab.receive(2, 1, ask(GAP));
     lab.deliver(|envelope| envelope.to == 2);
-    assert_eq!(lab.count(is_transfer_request), 0);
+    assert_eq!(lab.count(asks_for_transfer), 0);
 }
 
 #[test]
@@ -337,16 +327,17 @@ fn the_next_probe_reveals_a_lost_response_however_rare_anti_entropy_is() {
 
         lab.work(within);
         lab.deliver(|_| true);
-        assert_eq!(lab.status(2).keys, KEYS.len(), "{compare_every:?}");
+        assert_eq!(lab.status(2).keys, KEYS.len(), "anti-entropy every {compare_every:?}");
     }
 }
 
+/// The first push is lost. The others arrive, and then one delta with all writes.
 #[test]
 fn early_pushes_that_a_delta_has_covered_cause_no_record() {
     let mut lab = Lab::new(2);
     lab.flight = lab.put_unsent(1, "value").split_off(1);
     lab.delay_disk(2, Duration::MAX);
-    lab.receive(2, 1, Message::Ask { seen: Clock::default(), after: None, round: 1 });
+    lab.receive(2, 1, ask(ONE_CHUNK | 1));
     lab.deliver(has_keys);
     assert_eq!(lab.unsynced(2).count(), 1);
 }

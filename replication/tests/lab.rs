@@ -1,6 +1,6 @@
 //! A few stores whose messages arrive only when a test says so.
 
-use core::time::Duration;
+use core::{fmt::Display, time::Duration};
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
@@ -19,6 +19,12 @@ pub(crate) struct Envelope {
     pub(crate) from: u64,
     pub(crate) to: u64,
     pub(crate) message: Message,
+}
+
+impl Envelope {
+    pub(crate) const fn involves(&self, id: u64) -> bool {
+        self.from == id || self.to == id
+    }
 }
 
 /// Nodes 1, 2 and so on.
@@ -40,13 +46,11 @@ impl Lab {
     }
 
     pub(crate) fn with(nodes: u64, change: impl Fn(&mut Config)) -> Self {
-        let flight = vec![];
-        let events = vec![];
         let mut lab = Self {
             net: quorate_machine::Lab::new(),
             configs: BTreeMap::new(),
-            flight,
-            events,
+            flight: vec![],
+            events: vec![],
             awaited: BTreeMap::new(),
             bytes: 0,
         };
@@ -71,6 +75,16 @@ impl Lab {
 
     pub(crate) fn status(&self, id: u64) -> Status {
         self.store(id).status()
+    }
+
+    pub(crate) fn origin(&self, id: u64) -> Origin {
+        self.status(id).origin.expect("it has started")
+    }
+
+    pub(crate) fn receive_all(&mut self, envelopes: impl IntoIterator<Item = Envelope>) {
+        for Envelope { from, to, message } in envelopes {
+            self.receive(from, to, message);
+        }
     }
 
     pub(crate) fn receive(&mut self, from: u64, to: u64, message: Message) {
@@ -160,6 +174,25 @@ impl Lab {
         self.flight.split_off(0)
     }
 
+    /// Writes on one node, and loses all messages in flight.
+    pub(crate) fn put_lost(&mut self, id: u64, key: &'static str, value: &'static str) {
+        self.put(id, key, value, &nobody());
+        self.flight.clear();
+    }
+
+    /// Writes values of 64 KiB on one node, each of which fills a message.
+    pub(crate) fn write_large(&mut self, id: u64, count: usize) {
+        for key in 0..count {
+            self.write(id, put_large(key, 64 << 10, Copies::One));
+        }
+    }
+
+    /// Restarts a node, which then requests what it lacks. The chunks stay in flight.
+    pub(crate) fn begin_transfer(&mut self, id: u64) {
+        self.restart(id);
+        self.deliver(|envelope| !has_keys(envelope));
+    }
+
     /// Delivers everything among these nodes, and loses all other messages.
     pub(crate) fn deliver_among(&mut self, ids: &[u64]) {
         self.deliver(|envelope| ids.contains(&envelope.from) && ids.contains(&envelope.to));
@@ -172,6 +205,22 @@ impl Lab {
         self.work(due.map_or(Duration::ZERO, |due| due.since(self.net.now())));
     }
 
+    /// For this many tenths of a second, delivers the messages that the filter allows after each tenth.
+    pub(crate) fn deliver_for(&mut self, tenths: usize, allows: impl Fn(&Envelope) -> bool) {
+        for _ in 0..tenths {
+            self.work(Duration::from_millis(100));
+            self.deliver(&allows);
+        }
+    }
+
+    /// Lets time pass until such a message is in flight, and delivers the others that the filter allows.
+    pub(crate) fn pass_until(&mut self, is_awaited: fn(&Envelope) -> bool, allows: fn(&Envelope) -> bool) {
+        while !self.flight.iter().any(is_awaited) {
+            self.pass();
+            self.deliver(|envelope| allows(envelope) && !is_awaited(envelope));
+        }
+    }
+
     /// Runs anti-entropy among these nodes until each has asked every other one.
     pub(crate) fn meet(&mut self, ids: &[u64]) {
         for _ in 0..2 * self.configs.len() {
@@ -179,6 +228,12 @@ impl Lab {
             self.pass();
         }
         self.deliver_among(ids);
+    }
+
+    pub(crate) fn meet_repeatedly(&mut self, ids: &[u64], times: usize) {
+        for _ in 0..times {
+            self.meet(ids);
+        }
     }
 
     /// Checks that these members have recovered: each counts for reads, has no open command and no tombstone,
@@ -221,7 +276,7 @@ impl Lab {
         if image == Image::default() {
             self.await_all_members(id);
         } else {
-            self.awaited.remove(&id); // a node cannot tell an old backup from its disk
+            self.awaited.remove(&id); // a node cannot distinguish an old backup from its disk
         }
         self.net.replace_disk(NodeId(id), image);
         self.restart(id);
@@ -320,6 +375,11 @@ pub(crate) fn put(
     Command::Put { key: key.into(), value: value.map(Bytes::from), copies, seen: seen.clone() }
 }
 
+/// A write of this many bytes.
+pub(crate) fn put_large(key: impl Display, bytes: usize, copies: Copies) -> Command {
+    Command::Put { key: key.to_string().into(), value: Some(vec![0; bytes].into()), copies, seen: nobody() }
+}
+
 pub(crate) fn got(event: Event) -> (Vec<String>, Seen) {
     match event {
         Event::Got { values, seen, .. } => {
@@ -350,12 +410,38 @@ pub(crate) fn clocks(counts: &[(Origin, u64)]) -> Clock {
     postcard::from_bytes(&bytes).expect("a clock")
 }
 
+/// The entries of a clock with one write of each of this many incarnations of a node.
+pub(crate) fn incarnations(node: u64, count: u64) -> Vec<(Origin, u64)> {
+    (0..count).map(|life| (Origin { node: NodeId(node), life }, 1)).collect()
+}
+
+/// The highest bits of a message's `round` say what is requested. They are part of the released format.
+pub(crate) const KIND_MASK: u64 = 0b111 << 61;
+pub(crate) const ONE_CHUNK: u64 = 0b000 << 61;
+pub(crate) const GAP: u64 = 0b101 << 61;
+pub(crate) const TRANSFER: u64 = 0b110 << 61;
+/// The round of a response with a push that is sent again.
+pub(crate) const RESENT_PUSH: u64 = GAP | (1 << 57);
+
+/// A request of a node that has no writes. One for a gap names none, so it is rejected.
+pub(crate) fn ask(round: u64) -> Message {
+    Message::Ask { seen: Clock::default(), after: None, round }
+}
+
+pub(crate) const fn asks_for(kind: u64, envelope: &Envelope) -> bool {
+    matches!(envelope.message, Message::Ask { round, .. } if round & KIND_MASK == kind)
+}
+
+pub(crate) const fn asks_for_transfer(envelope: &Envelope) -> bool {
+    asks_for(TRANSFER, envelope)
+}
+
 pub(crate) const fn asks_for_next_part(envelope: &Envelope) -> bool {
-    matches!(envelope.message, Message::Ask { after: Some(_), round, .. } if round >> 62 == 0b11)
+    asks_for_transfer(envelope) && matches!(envelope.message, Message::Ask { after: Some(_), .. })
 }
 
 pub(crate) const fn asks_for_gap(envelope: &Envelope) -> bool {
-    matches!(envelope.message, Message::Ask { round, .. } if round >> 61 == 0b101)
+    asks_for(GAP, envelope)
 }
 
 pub(crate) fn has_keys(envelope: &Envelope) -> bool {

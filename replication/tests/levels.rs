@@ -188,9 +188,7 @@ impl Sessions<'_> {
     }
 
     fn read_at_last(&mut self) -> Calls {
-        for _ in 0..5 {
-            self.lab.meet(&[1, 2, 3]);
-        }
+        self.lab.meet_repeatedly(&[1, 2, 3], 5);
         let writes = self.calls.iter().filter(|call| matches!(call.op, Access::Write(..)));
         let mut calls: Vec<_> = writes.cloned().collect();
         for (node, key) in (1..=NODES).flat_map(|node| (0..KEYS).map(move |key| (node, key))) {

@@ -10,7 +10,7 @@ use quorate_replication::{
     store::{Copies, Event, Message, Refusal},
 };
 
-use crate::lab::{Envelope, Lab, get, got, has_keys, nobody, put, refusal};
+use crate::lab::{Envelope, Lab, ONE_CHUNK, ask, get, got, has_keys, nobody, put, refusal};
 
 const READER: u64 = 1;
 const WRITER: u64 = 2;
@@ -20,15 +20,11 @@ fn deliver_link(lab: &mut Lab, from: u64, to: u64) {
     lab.deliver(|envelope| envelope.from == from && envelope.to == to);
 }
 
-const fn avoids(envelope: &Envelope, node: u64) -> bool {
-    envelope.from != node && envelope.to != node
-}
-
 /// The link from the third node to the reader is slow, so the writer's push arrives before its base state.
 fn with_an_early_push() -> Lab {
     let mut lab = Lab::new(3);
     lab.put(THIRD, "other", "value", &nobody());
-    lab.deliver(|envelope| avoids(envelope, READER));
+    lab.deliver(|envelope| !envelope.involves(READER));
     lab.submit(WRITER, put("key", Some("early"), Copies::Majority, &nobody()));
     deliver_link(&mut lab, WRITER, READER);
     lab
@@ -36,12 +32,9 @@ fn with_an_early_push() -> Lab {
 
 /// The writer recovers from both others. Neither has its write on disk.
 fn replace_the_writers_disk(lab: &mut Lab) {
-    lab.flight.retain(|envelope| avoids(envelope, WRITER));
+    lab.flight.retain(|envelope| !envelope.involves(WRITER));
     lab.wipe(WRITER);
-    for _ in 0..2 {
-        lab.work(Duration::from_millis(100));
-        lab.deliver(|envelope| avoids(envelope, READER));
-    }
+    lab.deliver_for(2, |envelope| !envelope.involves(READER));
 
     deliver_link(lab, WRITER, READER);
     deliver_link(lab, READER, WRITER);
@@ -51,20 +44,22 @@ fn replace_the_writers_disk(lab: &mut Lab) {
 /// Starts a read on the reader, to which only the writer responds. The reader fetches no write meanwhile.
 fn start_read(lab: &mut Lab) -> Tag {
     let read = lab.submit(READER, get("key", Copies::Majority, &nobody()));
-    lab.deliver(|envelope| avoids(envelope, THIRD) && !has_keys(envelope));
+    lab.deliver(|envelope| !envelope.involves(THIRD) && !has_keys(envelope));
     read
 }
 
 fn read_without_the_reader(lab: &mut Lab) -> Vec<String> {
     let read = lab.submit(THIRD, get("key", Copies::Majority, &nobody()));
-    lab.deliver(|envelope| avoids(envelope, READER));
+    lab.deliver(|envelope| !envelope.involves(READER));
     got(lab.outcome(read).expect("a majority has responded")).0
 }
 
-/// Delivers all messages, and returns the values of the read.
+/// Delivers all messages, and returns the sorted values of the read.
 fn finish(lab: &mut Lab, read: Tag) -> Vec<String> {
     lab.meet(&[READER, WRITER, THIRD]);
-    got(lab.outcome(read).expect("all messages have arrived")).0
+    let (mut values, _) = got(lab.outcome(read).expect("all messages have arrived"));
+    values.sort();
+    values
 }
 
 /// Once the reader has applied the early push, it is the only node with that write.
@@ -104,14 +99,12 @@ pub(crate) fn a_buffered_state_of_a_lost_disk_does_not_replace_a_later_response(
     assert_eq!(read_without_the_reader(&mut lab), ["late"]);
 
     for _ in 0..3 {
-        lab.deliver(|envelope| avoids(envelope, THIRD) && (envelope.from == READER || !has_keys(envelope)));
+        lab.deliver(|envelope| !envelope.involves(THIRD) && (envelope.from == READER || !has_keys(envelope)));
         lab.work(Duration::from_millis(100));
     }
     assert_eq!(lab.values(WRITER, "key").len(), 2);
 
-    let mut values = finish(&mut lab, read);
-    values.sort();
-    assert_eq!(values, ["early", "late"], "each read has missed the value of the other");
+    assert_eq!(finish(&mut lab, read), ["early", "late"], "each read has missed the value of the other");
 }
 
 const fn is_response(envelope: &Envelope) -> bool {
@@ -132,14 +125,12 @@ fn a_lost_write_that_the_peer_gets_back_does_not_count_for_its_old_response() {
 
     let is_clock = |envelope: &Envelope| !has_keys(envelope) && !is_response(envelope);
     for _ in 0..3 {
-        lab.deliver(|envelope| avoids(envelope, THIRD) && (envelope.from == READER || is_clock(envelope)));
+        lab.deliver(|envelope| !envelope.involves(THIRD) && (envelope.from == READER || is_clock(envelope)));
         lab.flight.retain(|envelope| envelope.from != WRITER || envelope.to != READER);
         lab.work(Duration::from_millis(100));
     }
 
-    let mut values = finish(&mut lab, read);
-    values.sort();
-    assert_eq!(values, ["early", "late"], "each read has missed the value of the other");
+    assert_eq!(finish(&mut lab, read), ["early", "late"], "each read has missed the value of the other");
 }
 
 #[test]
@@ -277,7 +268,7 @@ pub(crate) fn a_read_does_not_count_a_lost_state_behind_an_overtaken_one() {
     lab.work(Duration::from_millis(500));
     lab.submit(READER, put("other", Some("value"), Copies::One, &nobody()));
     lab.receive(WRITER, READER, Message::Have { seen: Clock::default() });
-    lab.receive(WRITER, READER, Message::Ask { seen: Clock::default(), after: None, round: 1 });
+    lab.receive(WRITER, READER, ask(ONE_CHUNK | 1));
 
     lab.work(Duration::from_millis(600));
     assert_eq!(lab.values(READER, "key"), ["early"]);

@@ -141,9 +141,7 @@ pub(crate) fn reads_of_majorities_find_all_writes_while_members_change() {
             }
         }
 
-        for _ in 0..5 {
-            lab.meet(&members);
-        }
+        lab.meet_repeatedly(&members, 5);
         lab.assert_all_serve(&members, seed);
     }
     assert!(!depth::requires_coverage() || changes > 200, "only {changes} changes");

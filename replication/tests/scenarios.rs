@@ -140,8 +140,7 @@ pub(crate) fn a_write_that_too_few_confirm_is_unknown_and_a_read_is_rejected() {
 #[test]
 pub(crate) fn majority_reads_are_monotonic() {
     let mut lab = Lab::new(3);
-    lab.put(1, "key", "value", &nobody());
-    lab.flight.clear();
+    lab.put_lost(1, "key", "value");
     let tag = lab.submit(1, get("key", Copies::Majority, &nobody()));
     lab.deliver(|envelope| !has_keys(envelope));
     assert_eq!(lab.outcome(tag), None, "only node 1 has the value");
@@ -158,8 +157,7 @@ pub(crate) fn an_answer_to_an_earlier_request_does_not_count_for_a_read() {
     let mut lab = Lab::new(3);
     lab.submit(1, get("key", Copies::Majority, &nobody()));
     lab.deliver(|envelope| matches!(envelope.message, Message::Ask { .. }));
-    let early = lab.flight.clone();
-    lab.flight.clear();
+    let early = lab.flight.split_off(0);
     stored(lab.run(2, put("key", Some("value"), Copies::Majority, &nobody()), &[2, 3]));
     let tag = lab.submit(1, get("key", Copies::Majority, &nobody()));
     lab.flight = early;
@@ -172,13 +170,12 @@ pub(crate) fn an_answer_to_an_earlier_request_does_not_count_for_a_read() {
 pub(crate) fn a_node_waits_until_it_has_the_writes_of_a_session_token() {
     let mut lab = Lab::new(2);
     let seen = lab.put(1, "key", "value", &nobody());
-    let told = lab.flight.clone();
-    lab.flight.clear();
+    let pushes = lab.flight.split_off(0);
     assert_eq!(lab.values(2, "key"), [""; 0], "without the token, the node answers with what it has");
     let read = lab.submit(2, get("key", Copies::One, &seen));
     let write = lab.submit(2, put("key", Some("next"), Copies::One, &seen));
     assert_eq!([lab.outcome(read), lab.outcome(write)], [None, None]);
-    lab.flight = told;
+    lab.flight = pushes;
     lab.deliver(|envelope| envelope.to == 2);
     assert_eq!(got(lab.outcome(read).expect("it has come")).0, ["value"]);
     stored(lab.outcome(write).expect("it has come"));

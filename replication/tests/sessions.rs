@@ -131,9 +131,7 @@ pub(crate) fn sessions_keep_their_guarantees_at_any_level() {
             }
         }
 
-        for _ in 0..5 {
-            run.lab.meet(&NODES);
-        }
+        run.lab.meet_repeatedly(&NODES, 5);
         run.lab.assert_all_serve(&NODES, seed);
     }
 }

@@ -3,16 +3,14 @@
 
 use core::time::Duration;
 
-use bytes::Bytes;
 use quorate_replication::{
     NodeId, Origin,
-    store::{Command, Copies, Message},
+    store::{Copies, Message},
 };
 use quorate_sim::overload::{Clients, Cluster, Scenario};
 
 use crate::{
-    gaps::is_transfer_request,
-    lab::{Lab, asks_for_gap, clock, get, nobody, put},
+    lab::{Lab, asks_for_gap, asks_for_transfer, clock, get, nobody, put},
     links::{QuorumsOf, wan},
 };
 
@@ -61,11 +59,7 @@ pub(crate) fn a_returning_node_is_sent_each_missed_write_about_once() {
 fn with_gap(nodes: u64, author: u64, writes: usize) -> Lab {
     let mut lab = Lab::new(nodes);
     lab.run(author, put("0", Some("before the gap"), Copies::All, &nobody()), &lab.all());
-    let value = Some(Bytes::from(vec![7; 64 << 10]));
-    for key in 0..writes {
-        let key = key.to_string().into();
-        lab.write(author, Command::Put { key, value: value.clone(), copies: Copies::One, seen: nobody() });
-    }
+    lab.write_large(author, writes);
     let others: Vec<u64> = (1..nodes).collect();
     lab.deliver_among(&others);
 
@@ -101,15 +95,16 @@ pub(crate) fn the_rest_of_a_long_gap_is_requested_from_its_author() {
             lab.put_unsent(3, "lost");
             lab.restart(3);
             lab.flight.retain(|envelope| envelope.to == 5);
-            lab.deliver(|envelope| !is_transfer_request(envelope));
-            assert!(is_transfer_request(&lab.flight.remove(0)));
+            lab.deliver(|envelope| !asks_for_transfer(envelope));
+            assert!(asks_for_transfer(&lab.flight.remove(0)));
         }
         lab.receive(request.from, request.to, request.message);
         lab.deliver(|envelope| !asks_for_gap(envelope));
-        assert_eq!(asked(&lab), [4]);
+        assert_eq!(asked(&lab), [4], "during another transfer: {has_other_transfer}");
     }
 }
 
+/// Node 4 reports only writes of node 3, so those of node 4 are requested from node 1, which has reported them.
 #[test]
 fn a_long_gap_does_not_wait_for_an_author_that_has_reported_only_other_writes() {
     let mut lab = Lab::new(5);

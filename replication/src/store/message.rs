@@ -114,3 +114,26 @@ pub struct Version {
     /// The value; `None` for a tombstone.
     pub value: Option<Bytes>,
 }
+
+#[cfg(test)]
+mod tests {
+    use quorate_machine::NodeId;
+
+    use super::{Changes, Clock, DELTA_OVERHEAD, Dot};
+    use crate::{Origin, store::inbox::Report};
+
+    /// With thousands of origins, the clocks take more memory than the keys.
+    #[test]
+    fn deltas_and_reports_are_charged_for_the_origins_of_both_their_clocks() {
+        let mut clock = Clock::default();
+        for life in 0..3 {
+            clock.set(Origin { node: NodeId(1), life }, 1);
+        }
+        let both_clocks = 2 * 3 * size_of::<Dot>();
+
+        assert_eq!(Changes::clock_only(clock.clone()).bytes(), DELTA_OVERHEAD + both_clocks);
+
+        let report = Report { counted: Some(clock.clone()), ..Report::new(clock) };
+        assert_eq!(report.bytes(), size_of::<Report>() + both_clocks);
+    }
+}

@@ -59,6 +59,21 @@ struct Progress {
     permille_left: u128,
 }
 
+impl Progress {
+    /// The progress after these bytes have covered `done` of `all` writes.
+    fn new(bytes: usize, done: u64, all: u64) -> Self {
+        let all = u128::from(all).max(1);
+        let done = u128::from(done).min(all);
+        Self { bytes, permille_left: (1_000 * (all - done)).div_ceil(all) }
+    }
+
+    /// Whether the rest is more than twice as large as these bytes.
+    fn has_twice_as_much_left(self, bytes: u128) -> bool {
+        let bytes_left = self.bytes as u128 * self.permille_left / (1_000 - self.permille_left).max(1);
+        2 * bytes < bytes_left
+    }
+}
+
 /// How fast the chunks of one sender arrive.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Pace {
@@ -220,9 +235,7 @@ impl Store {
             return Progress { bytes: 0, permille_left: 1_000 };
         };
 
-        let all = u128::from(self.issued.missing_from(&end.seen)).max(1);
-        let done = u128::from(self.issued.missing_from(&end.upto)).min(all);
-        Progress { bytes: chunks.bytes, permille_left: (1_000 * (all - done)).div_ceil(all) }
+        Progress::new(chunks.bytes, self.issued.missing_from(&end.upto), self.issued.missing_from(&end.seen))
     }
 
     /// Whether a peer with this sample would send everything much sooner than the sender sends the rest.
@@ -240,9 +253,20 @@ impl Store {
 
     /// Whether all that a peer with this sample has fits into a message, and is less than half of the rest.
     fn has_little(&self, sample: Measurement) -> bool {
-        let Progress { bytes, permille_left } = self.progress();
-        let bytes_left = bytes as u128 * permille_left / (1_000 - permille_left).max(1);
         let bytes_of_peer = sample.bytes as u128 * u128::from(SAMPLE_SHARE);
-        bytes_of_peer <= self.config.message_bytes_max as u128 && 2 * bytes_of_peer < bytes_left
+        bytes_of_peer <= self.config.message_bytes_max as u128
+            && self.progress().has_twice_as_much_left(bytes_of_peer)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Progress;
+
+    #[test]
+    fn the_rest_of_a_transfer_is_estimated_from_its_chunks_so_far() {
+        let progress = Progress::new(6_000, 6, 10); // so 4,000 bytes are left
+        assert!(progress.has_twice_as_much_left(1_999));
+        assert!(!progress.has_twice_as_much_left(2_000));
     }
 }

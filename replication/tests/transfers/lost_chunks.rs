@@ -4,14 +4,14 @@ use core::time::Duration;
 
 use bytes::Bytes;
 use quorate_replication::{
-    Clock, Few,
+    Few,
     store::{Change, Copies, Message, Version},
 };
 
 use super::{overtake_chunks, with_chunks_in_flight};
-use crate::{
-    gaps::is_transfer_request,
-    lab::{Envelope, KEYS, Lab, asks_for_gap, asks_for_next_part, get, has_keys, nobody, put},
+use crate::lab::{
+    Envelope, GAP, KEYS, Lab, ONE_CHUNK, ask, asks_for, asks_for_gap, asks_for_next_part, asks_for_transfer,
+    get, has_keys, nobody, put,
 };
 
 /// The network works for two round trips every 300 ms.
@@ -77,9 +77,7 @@ fn assert_ends_with_late_chunks(lab: &mut Lab) {
     for _ in 0..2 * KEYS.len() {
         let chunks = lab.flight.split_off(0);
         overtake_chunks(lab, 3);
-        for chunk in chunks {
-            lab.receive(chunk.from, chunk.to, chunk.message);
-        }
+        lab.receive_all(chunks);
         lab.deliver(|envelope| !has_keys(envelope) && !asks_for_gap(envelope));
     }
     assert_eq!(lab.status(2).keys, KEYS.len());
@@ -98,8 +96,7 @@ pub(crate) fn a_transfer_that_has_started_over_does_not_return_to_the_old_chunks
     lab.wipe(1);
     lab.put_unsent(1, "new");
 
-    lab.restart(2);
-    lab.deliver(|envelope| !has_keys(envelope));
+    lab.begin_transfer(2);
     lab.deliver(has_keys);
     lab.deliver(|envelope| !has_keys(envelope));
     overtake_chunks(&mut lab, 1);
@@ -135,7 +132,7 @@ pub(crate) fn a_transfer_backs_off_further_if_its_chunks_are_only_late() {
     let mut lab = with_chunks_in_flight(100);
     overtake_chunks(&mut lab, 10);
     let late = lab.flight.remove(1);
-    lab.receive(late.from, late.to, late.message);
+    lab.receive(1, 2, late.message);
     overtake_chunks(&mut lab, 130);
 
     lab.flight.clear();
@@ -164,8 +161,7 @@ pub(crate) fn the_duplicate_of_a_first_chunk_causes_no_request() {
             lab.write(2, put(format!("own {nth}"), Some("value"), Copies::One, &nobody()));
         }
         lab.flight.clear();
-        lab.restart(2);
-        lab.deliver(|envelope| !has_keys(envelope));
+        lab.begin_transfer(2);
         lab.flight.retain(|envelope| envelope.to == 2);
         assert_eq!(lab.flight.len(), KEYS.len());
 
@@ -180,19 +176,26 @@ pub(crate) fn the_duplicate_of_a_first_chunk_causes_no_request() {
     }
 }
 
+/// Takes the ten chunks out of flight. Returns the first four and the last three, so that a gap of three is between them.
+fn split_at_gap(lab: &mut Lab) -> (Vec<Envelope>, Vec<Envelope>) {
+    lab.flight.retain(|envelope| envelope.to == 2);
+    let chunks = lab.flight.split_off(0);
+    (chunks[..4].to_vec(), chunks[7..].to_vec())
+}
+
 #[test]
 fn after_a_lost_chunk_the_next_gap_is_filled_in_one_round_trip() {
     let mut lab = with_chunks_in_flight(100);
-    let after_second_gap = lab.flight.split_off(7);
-    lab.flight.truncate(4);
-    lab.flight.remove(1);
+    let (mut before_gap, after_gap) = split_at_gap(&mut lab);
+    before_gap.remove(1);
+    lab.receive_all(before_gap);
     lab.deliver(|envelope| !asks_for_next_part(envelope));
+    lab.flight.clear();
 
-    lab.flight = after_second_gap;
-    lab.deliver(has_keys);
-    lab.receive(2, 1, Message::Ask { seen: Clock::default(), after: None, round: 0b101 << 61 }); // is rejected
+    lab.receive_all(after_gap);
+    lab.receive(2, 1, ask(GAP)); // the rejection of another request must change nothing
     lab.deliver(|envelope| !has_keys(envelope));
-    assert_eq!(lab.count(has_keys), 3);
+    assert_eq!(lab.count(has_keys), 3, "the response has the whole gap");
 }
 
 #[test]
@@ -212,19 +215,23 @@ fn a_late_chunk_of_a_transfer_that_has_started_over_is_ignored() {
 
 #[test]
 fn a_transfer_ends_when_late_pushes_have_brought_its_writes() {
-    for chunks in [0, 1] {
+    for (case, arriving_chunks) in [("before its first chunk", 0), ("after its first chunk", 1)] {
         let mut lab = with_chunks_in_flight(200);
-        lab.flight.truncate(chunks);
-        lab.deliver(has_keys);
-        lab.flight = Lab::with(2, |_| {}).put_unsent(1, "value"); // each lab draws the same origins
+        lab.flight.truncate(arriving_chunks);
         lab.deliver(has_keys);
 
+        // Each lab draws the same origins, so these are the pushes that node 2 has missed.
+        lab.flight = Lab::new(2).put_unsent(1, "value");
+        lab.deliver(has_keys);
+
+        // A probe would reveal the lost chunks to a transfer that still waits for them.
         lab.work(Duration::from_millis(300));
         lab.deliver(|envelope| !asks_for_gap(envelope) && !asks_for_next_part(envelope));
-        assert_eq!(lab.count(asks_for_gap), 0, "after {chunks} chunks");
+        assert_eq!(lab.count(asks_for_gap), 0, "{case}");
     }
 }
 
+/// The guide allows 16 MiB for a transfer, which four of the nine chunks fill.
 #[test]
 fn chunks_that_wait_for_a_lost_one_take_bounded_memory() {
     let mut lab = with_chunks_in_flight(100);
@@ -238,20 +245,28 @@ fn chunks_that_wait_for_a_lost_one_take_bounded_memory() {
     assert_eq!(lab.status(2).counters.dropped, 9 - 4);
 }
 
-/// Node 2 repeats its request for a transfer, with or without having acknowledged a chunk.
+/// Node 2 acknowledges this many chunks, and waits. Returns the number of chunks that its next request gets.
+fn chunks_for_repeated_request(acks: usize, wait: Duration, next_round: fn(u64) -> u64) -> usize {
+    let mut lab = with_chunks_in_flight(100);
+    let Message::Answer { round, .. } = lab.flight[0].message else { panic!("it is no chunk") };
+    lab.flight.truncate(acks);
+    lab.deliver(|_| true);
+    lab.work(wait);
+
+    lab.receive(2, 1, ask(next_round(round)));
+    lab.count(has_keys)
+}
+
 #[test]
 fn a_repeated_request_gets_one_chunk_after_recent_silence_and_none_if_it_was_overtaken() {
-    for (acks, seconds, newer, chunks) in [(0, 3, 1, 1), (0, 4, 1, 10), (1, 0, 1, 10), (0, 0, -1, 0)] {
-        let mut lab = with_chunks_in_flight(100);
-        let Message::Answer { round, .. } = lab.flight[0].message else { panic!("it is no chunk") };
-        lab.flight.truncate(acks);
-        lab.deliver(|_| true);
-        lab.work(Duration::from_secs(seconds));
+    let second = Duration::from_secs(1);
+    let newer = |round| round + 1;
+    let older = |round| round - 1;
 
-        let round = round.wrapping_add_signed(newer);
-        lab.receive(2, 1, Message::Ask { seen: Clock::default(), after: None, round });
-        assert_eq!(lab.count(has_keys), chunks, "{acks} acknowledgements, {seconds} s");
-    }
+    assert_eq!(chunks_for_repeated_request(0, second, newer), 1, "after a short silence");
+    assert_eq!(chunks_for_repeated_request(0, 20 * second, newer), KEYS.len(), "after a long silence");
+    assert_eq!(chunks_for_repeated_request(1, Duration::ZERO, newer), KEYS.len(), "after an acknowledgement");
+    assert_eq!(chunks_for_repeated_request(0, Duration::ZERO, older), 0, "an overtaken request");
 }
 
 /// Node 3 has this many of ten chunks of 6 kB from node 1. After 300 ms it requests a sample of node 2's small writes.
@@ -260,8 +275,7 @@ fn with_sample_requested(chunks: usize) -> Lab {
     let mut lab = Lab::with(3, |config| config.message_bytes_max = 10_000);
     lab.put_unsent(1, core::str::from_utf8(&VALUE).expect("ASCII"));
     lab.put_unsent(2, "small");
-    lab.restart(3);
-    lab.deliver(|envelope| !has_keys(envelope));
+    lab.begin_transfer(3);
     lab.flight.truncate(chunks);
     lab.deliver(has_keys);
 
@@ -272,15 +286,12 @@ fn with_sample_requested(chunks: usize) -> Lab {
 }
 
 const fn asks_for_one_chunk(envelope: &Envelope) -> bool {
-    matches!(envelope.message, Message::Ask { round, .. } if round >> 63 == 0)
+    asks_for(ONE_CHUNK, envelope)
 }
 
 /// For this many tenths of a second, only nodes 2 and 3 exchange probes.
 fn wait_for_chunks(lab: &mut Lab, tenths: usize) {
-    for _ in 0..tenths {
-        lab.work(Duration::from_millis(100));
-        lab.deliver(|envelope| envelope.from != 1 && envelope.to != 1 && !asks_for_one_chunk(envelope));
-    }
+    lab.deliver_for(tenths, |envelope| !envelope.involves(1) && !asks_for_one_chunk(envelope));
 }
 
 #[test]
@@ -296,14 +307,15 @@ fn a_lost_sample_is_requested_again_but_not_soon() {
 /// The sample suggests that node 2 has 7 kB.
 #[test]
 fn a_peer_with_less_than_half_of_the_rest_of_a_transfer_is_asked_for_all() {
-    for (chunks, keys) in [(7, KEYS.len()), (8, 0)] {
+    for (case, chunks, keys_of_node_2) in [("54 kB are left", 1, KEYS.len()), ("6 kB are left", 9, 0)] {
         let mut lab = with_sample_requested(chunks);
         lab.work(Duration::from_millis(50));
         lab.flight.retain(asks_for_one_chunk);
-        lab.flight.push(lab.flight[0].clone());
-        lab.deliver(|envelope| envelope.to != 1 && !is_transfer_request(envelope));
-        assert_eq!(lab.count(is_transfer_request), 0, "the transfer is not affected");
-        assert_eq!(lab.status(3).keys, keys, "after {chunks} chunks");
+        lab.flight.push(lab.flight[0].clone()); // a duplicate must change nothing
+
+        lab.deliver(|envelope| envelope.to != 1 && !asks_for_transfer(envelope));
+        assert_eq!(lab.count(asks_for_transfer), 0, "{case}: the transfer is not affected");
+        assert_eq!(lab.status(3).keys, keys_of_node_2, "{case}");
     }
 }
 
@@ -332,15 +344,13 @@ fn after_a_lost_first_chunk_the_next_gap_does_not_wait() {
     let mut lab = Lab::with(2, |config| config.message_bytes_max = 100);
     lab.put_unsent(1, "value");
     lab.put_unsent(2, "own");
-    lab.restart(2);
-    lab.deliver(|envelope| !has_keys(envelope));
-    lab.flight.retain(|envelope| envelope.to == 2);
+    lab.begin_transfer(2);
+    let (mut before_gap, after_gap) = split_at_gap(&mut lab);
+    before_gap.remove(0);
 
-    let after_second_gap = lab.flight.split_off(7);
-    lab.flight = lab.flight[1..4].to_vec();
-    lab.deliver(|envelope| envelope.to == 2 || asks_for_gap(envelope));
-
-    lab.flight = after_second_gap;
-    lab.deliver(|envelope| envelope.to == 2 || asks_for_gap(envelope));
-    assert_eq!(lab.values(2, "9").len(), 2);
+    for arriving in [before_gap, after_gap] {
+        lab.flight = arriving;
+        lab.deliver(|envelope| envelope.to == 2 || asks_for_gap(envelope));
+    }
+    assert_eq!(lab.values(2, "9"), ["value", "own"]);
 }
