@@ -66,6 +66,11 @@ impl Replica {
         keys
     }
 
+    /// Whether the current round of repair has reached all its keys.
+    pub(super) fn is_round_complete(&self) -> bool {
+        self.unrepaired.is_empty()
+    }
+
     /// Notes that a node has these values, and drops the key once all its owners have what this replica has (a handoff).
     /// An owner never drops it, because no node confirms to itself.
     pub(super) fn confirm(&mut self, key: &str, node: NodeId, values: &Values, owners: &[NodeId]) {

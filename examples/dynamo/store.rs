@@ -22,6 +22,8 @@ use super::{
 pub(crate) struct Store {
     pub(crate) peers: Peers,
     pub(crate) replica: Replica,
+    /// The rounds of repair that have ended since the peers last changed.
+    pub(crate) repair_rounds: u64,
     id: NodeId,
     clock: Clock,
     rng: Rng,
@@ -62,10 +64,12 @@ impl Store {
             Command::Put { key, write } => self.begin_request(now, tag, key, Some(write), out),
             Command::AddPeer(peer) => {
                 self.peers.add(now, peer);
+                self.repair_rounds = 0;
                 out.emit(Event { tag, outcome: Outcome::PeersChanged });
             }
             Command::RemovePeer(peer) => {
                 self.peers.remove(peer);
+                self.repair_rounds = 0;
                 out.emit(Event { tag, outcome: Outcome::PeersChanged });
             }
         }
@@ -123,7 +127,16 @@ impl Durable for Store {
         let mut rng = Rng::new(seed);
         let replica = Replica::new(id, Rng::new(rng.draw()));
         let clock = Clock::starting(now);
-        Ok(Self { peers: Peers::new(id), replica, id, clock, rng, requests: BTreeMap::new(), next_tick: now })
+        Ok(Self {
+            peers: Peers::new(id),
+            replica,
+            repair_rounds: 0,
+            id,
+            clock,
+            rng,
+            requests: BTreeMap::new(),
+            next_tick: now,
+        })
     }
 
     fn checkpoint(&self, _: &mut dyn FnMut(())) {}

@@ -31,6 +31,9 @@ type Message = <Node as Machine>::Message;
 /// Distinguishes this cluster's datagrams from stray ones. A datagram is the label, the sender, the receiver and the message.
 const LABEL: &str = "dynamo";
 
+/// How many rounds of repair are logged after a membership change. With few keys, a round ends at every tick.
+const ROUNDS_LOGGED: u64 = 2;
+
 pub(super) enum Arrival {
     Message(NodeId, Message),
     Command(Command),
@@ -89,6 +92,7 @@ fn drive(
     let now = || Time::ZERO + started.elapsed();
     // Gossip reports the addresses, and both halves use them.
     let mut routes = BTreeMap::new();
+    let mut logged_rounds = ROUNDS_LOGGED; // none is due before the first peer is up
 
     loop {
         while let Some(effect) = node.poll(now()) {
@@ -108,13 +112,18 @@ fn drive(
                             routes.extend(event.route());
                             report(&event)?;
                         }
-                        Second(Event { outcome: Outcome::PeersChanged, .. }) => {}
+                        Second(Event { outcome: Outcome::PeersChanged, .. }) => logged_rounds = 0,
                         Second(Event { outcome, .. }) => console.send(outcome)?,
                     }
                 }
             }
         }
         routes.retain(|id, _| node.machine().first().member(*id).is_some());
+
+        while logged_rounds < node.machine().second().repair_rounds.min(ROUNDS_LOGGED) {
+            logged_rounds += 1;
+            eprintln!("repair round {logged_rounds} since the membership change has ended");
+        }
 
         match arrivals.recv_timeout(node.timeout(now())) {
             Ok(Arrival::Message(from, message)) => node.receive(now(), from, message),

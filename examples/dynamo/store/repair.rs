@@ -21,6 +21,10 @@ impl Store {
                 }
             }
         }
+
+        if self.replica.is_round_complete() {
+            self.repair_rounds += 1;
+        }
     }
 
     pub(super) fn on_repair(&mut self, from: NodeId, key: String, values: &Values, out: &mut OutboxOf<Self>) {

@@ -38,8 +38,19 @@ fn expect(node: &Process, command: &str, value: &str) -> String {
     })
 }
 
-/// An acknowledged put is on two nodes, so it survives one kill. Nothing shows when the background repair has replaced the lost
-/// copy, so each round writes keys of its own, and a later round does not rely on them.
+/// Waits until a node has logged two rounds of repair since it has found the next process of a peer.
+fn wait_for_repair(node: &Process, peer_is_up: &str, earlier_processes: usize) {
+    node.wait_until("two rounds of repair", |output| {
+        let Some(since_up) = output.split(peer_is_up).skip(earlier_processes + 1).last() else {
+            return false;
+        };
+        since_up.contains("repair round 1 since") && since_up.contains("repair round 2 since")
+    });
+    assert!(!node.output().contains("repair round 3"), "{}", node.output());
+}
+
+/// An acknowledged put is on two nodes, so it survives one kill. A round of repair can lose datagrams, so each kill has keys of
+/// its own, and a later one does not rely on them.
 pub(crate) fn keys_survive_a_kill_of_each_process() {
     let addresses = free_udp_addresses::<3>();
     let mut nodes = [0, 1, 2].map(|id| start(id, &addresses));
@@ -61,7 +72,12 @@ pub(crate) fn keys_survive_a_kill_of_each_process() {
         read_all(&nodes[(id + 2) % 3]);
         expect(&nodes[other], &format!("put killed n{id}"), &format!("n{id}"));
 
+        let is_up = format!("n{id} is up");
+        let earlier_processes = nodes[other].output().matches(&is_up).count();
         nodes[id] = start(id, &addresses);
+        wait_for_repair(&nodes[other], &is_up, earlier_processes);
+        wait_for_repair(&nodes[id], &format!("n{other} is up"), 0);
+
         read_all(&nodes[id]);
         expect(&nodes[id], "get killed", &format!("n{id}"));
     }
