@@ -35,15 +35,20 @@ fn main() -> Result<(), Box<dyn Error>> {
     check_entrants();
 
     println!("| request | batch | instructions | allocations per 1,000 |\n|---|---:|---:|---:|");
+    let one_origin: fn() -> Nodes = || Nodes::new(KEYS);
+    let three_origins: fn() -> Nodes = || Nodes::new(KEYS).with_three_origins();
+    let encoded: fn() -> Nodes = || Nodes::new(KEYS).with_three_origins().with_encoding();
     let kinds = [
-        ("write at `Majority`", Request::Write(Copies::Majority)),
-        ("write at `One`", Request::Write(Copies::One)),
-        ("read at `Majority`", Request::Read(Copies::Majority)),
-        ("read at `One`", Request::Read(Copies::One)),
+        ("write at `Majority`", Request::Write(Copies::Majority), one_origin),
+        ("the same with three origins", Request::Write(Copies::Majority), three_origins),
+        ("the same with three origins, encoded", Request::Write(Copies::Majority), encoded),
+        ("write at `One`", Request::Write(Copies::One), one_origin),
+        ("read at `Majority`", Request::Read(Copies::Majority), one_origin),
+        ("read at `One`", Request::Read(Copies::One), one_origin),
     ];
-    for (name, request) in kinds {
+    for (name, request, new_nodes) in kinds {
         for batch in BATCHES {
-            let mut nodes = Nodes::new(KEYS);
+            let mut nodes = new_nodes();
             nodes.run(Request::Write(Copies::All), KEYS, 1);
             print_row(name, batch, &mut callgrind, &mut || nodes.run(request, REQUESTS, batch))?;
         }

@@ -1,13 +1,15 @@
-//! Three nodes in one thread, each in a `Stepper`. Messages are passed by value, and records are durable immediately.
+//! Three nodes in one thread, each in a `Stepper`. By default, messages are passed by value. Records are durable
+//! immediately.
 
-use std::collections::VecDeque;
+use std::{collections::VecDeque, hint::black_box};
 
 use bytes::Bytes;
 use quorate_machine::{Durable, Effect, NodeId, Stepper, Ticket, Time};
 use quorate_replication::{
     Seen,
-    store::{Command, Config, Copies, Event, Image, Message, Store, Version},
+    store::{Command, Config, Copies, Event, Image, Message, Record, Store, Version},
 };
+use quorate_wire::{Codec, Postcard};
 
 use crate::{BATCHES, KEYS, check::Replicas};
 
@@ -28,6 +30,8 @@ pub(crate) struct Nodes {
     now: Time,
     requests: u64,
     responses: u64,
+    /// The buffer for messages and records, if they are encoded.
+    buffer: Option<Vec<u8>>,
 }
 
 impl Nodes {
@@ -47,6 +51,7 @@ impl Nodes {
             now: Time::ZERO,
             requests: 0,
             responses: 0,
+            buffer: None,
         };
 
         for _ in 0..2 {
@@ -54,6 +59,30 @@ impl Nodes {
             nodes.deliver_all();
         }
         nodes
+    }
+
+    /// Lets the other two nodes write once, so that all clocks have three origins. It must precede all requests.
+    pub(crate) fn with_three_origins(mut self) -> Self {
+        for node in 1..self.stores.len() {
+            let key = Bytes::from(node.to_string());
+            let value = Some(self.value.clone());
+            let command = Command::Put { key, value, copies: Copies::All, seen: Seen::default() };
+            self.stores[node].submit(self.now, command);
+            self.poll(node);
+            self.deliver_all();
+        }
+        assert_eq!(self.responses, 2, "both writes are stored");
+
+        // Their responses were counted for the first key.
+        self.responses = 0;
+        self.keys[0].1 = Seen::default();
+        self
+    }
+
+    /// Encodes and decodes each message from now on, and encodes each record.
+    pub(crate) fn with_encoding(mut self) -> Self {
+        self.buffer = Some(Vec::new());
+        self
     }
 
     /// Sends requests to the first node, each batch after the last one was answered.
@@ -131,8 +160,17 @@ impl Nodes {
                 Effect::Send { to, message } => {
                     let to = usize::try_from(to.0).expect("it fits into a usize") - 1;
                     self.network.push_back((to, NodeId(node as u64 + 1), message));
+                    if let Some(buffer) = &mut self.buffer {
+                        let (_, _, message) = self.network.back_mut().expect("it was just sent");
+                        encode_and_decode(message, buffer);
+                    }
                 }
-                Effect::Persist { ticket, .. } => unsynced = ticket.or(unsynced),
+                Effect::Persist { ticket, ref record } => {
+                    if let Some(buffer) = &mut self.buffer {
+                        encode(record, buffer);
+                    }
+                    unsynced = ticket.or(unsynced);
+                }
                 Effect::Emit(Event::Got { tag, seen, .. } | Event::Stored { tag, seen }) => {
                     let index = self.key_index(tag.0 - 1);
                     self.keys[index].1 = seen;
@@ -144,6 +182,20 @@ impl Nodes {
         }
         unsynced
     }
+}
+
+#[inline(never)]
+fn encode_and_decode(message: &mut Message, buffer: &mut Vec<u8>) {
+    buffer.clear();
+    Postcard::encode(&*message, buffer).expect("it has an encoding");
+    *message = postcard::from_bytes(buffer).expect("it was just encoded");
+}
+
+#[inline(never)]
+fn encode(record: &Record, buffer: &mut Vec<u8>) {
+    buffer.clear();
+    Postcard::encode(record, buffer).expect("it has an encoding");
+    black_box(buffer);
 }
 
 /// Nodes, and one of the ways to write to them that are measured.
@@ -159,6 +211,13 @@ impl Writer {
         let mut writers = Vec::new();
         for request in [Copies::One, Copies::Majority].map(Request::Write) {
             writers.extend(BATCHES.map(|batch| Self { nodes: Nodes::new(KEYS), request, batch }));
+        }
+
+        for batch in BATCHES {
+            let request = Request::Write(Copies::Majority);
+            let nodes = || Nodes::new(KEYS).with_three_origins();
+            writers.push(Self { nodes: nodes(), request, batch });
+            writers.push(Self { nodes: nodes().with_encoding(), request, batch });
         }
         writers
     }
