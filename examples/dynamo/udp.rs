@@ -122,7 +122,7 @@ fn drive(
 
         while logged_rounds < node.machine().second().repair_rounds.min(ROUNDS_LOGGED) {
             logged_rounds += 1;
-            eprintln!("repair round {logged_rounds} since the membership change has ended");
+            eprintln!("finished repair round {logged_rounds} after the membership change");
         }
 
         match arrivals.recv_timeout(node.timeout(now())) {

@@ -44,7 +44,7 @@ fn wait_for_repair(node: &Process, peer_is_up: &str, earlier_processes: usize) {
         let Some(since_up) = output.split(peer_is_up).skip(earlier_processes + 1).last() else {
             return false;
         };
-        since_up.contains("repair round 1 since") && since_up.contains("repair round 2 since")
+        since_up.contains("finished repair round 1") && since_up.contains("finished repair round 2")
     });
     assert!(!node.output().contains("repair round 3"), "{}", node.output());
 }
