@@ -138,11 +138,17 @@ mod tests {
 
     #[tokio::test]
     async fn both_crates_pass_the_check() {
+        let entrants = [
+            (Format::Json, Calls::Spawned),
+            (Format::Json, Calls::Inline),
+            (Format::Postcard, Calls::Spawned),
+            (Format::Postcard, Calls::Inline),
+            (Format::Postcard, Calls::Untyped),
+        ];
+
         // Each run asserts the number of its steps, and the last result.
-        for calls in [Calls::Spawned, Calls::Inline, Calls::Untyped] {
-            for format in [Format::Json, Format::Postcard] {
-                quorate::run(&Workload { format, calls, steps: 3, sagas: 4, concurrent: 2 }, &order()).await;
-            }
+        for (format, calls) in entrants {
+            quorate::run(&Workload { format, calls, steps: 3, sagas: 4, concurrent: 2 }, &order()).await;
         }
         steno::run(3, 4, &order()).await;
     }

@@ -19,7 +19,7 @@ pub(crate) enum Calls {
     Spawned,
     /// `Script::execute_now`.
     Inline,
-    /// No function is called, and each result is constant bytes, as with a bare `Plan`.
+    /// No function is called, and each result is constant bytes, as with a bare `Plan`. A JSON script rejects them.
     Untyped,
 }
 
