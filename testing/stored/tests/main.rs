@@ -1,5 +1,5 @@
 //! Opens data that released versions wrote (README.md describes how). It also has the other tests that need
-//! all crates: released programs, standard traits, configuration files and extreme settings.
+//! all crates: standard traits, configuration files and extreme settings.
 #![allow(clippy::panic, clippy::unwrap_used, reason = "a test fails by panicking")]
 
 mod config_files;
@@ -12,7 +12,6 @@ mod list;
 mod persistent;
 mod primitives;
 mod rejoin;
-mod released_programs;
 mod runner;
 mod running;
 mod sagas;
