@@ -174,12 +174,7 @@ impl Subject for Cluster {
     }
 
     fn tag_of(&self, event: &Event<u64, Added>) -> Option<Tag> {
-        match event {
-            Event::Machine(Added { tag, .. }) | Event::NotHere { tag, .. } | Event::Unknown { tag } => {
-                Some(*tag)
-            }
-            Event::Runs(_) | Event::Broken => None,
-        }
+        event.tag(|added| Some(added.tag))
     }
 
     fn is_leader_event(&self, event: &Event<u64, Added>) -> bool {

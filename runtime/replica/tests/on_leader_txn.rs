@@ -90,6 +90,40 @@ fn sagas_end() {
     assert_eq!(ended.count(), COMMANDS);
 }
 
+/// Starts a replicated coordinator, and returns the node that runs it.
+fn start_coordinator(lab: &mut Lab<OnLeader<Commit>>) -> NodeId {
+    for id in IDS {
+        let raft = quorate_raft::Config::new(id, Voters::majority(IDS).unwrap());
+        let machine = commit::Config::new(OWN);
+        lab.start(id, Config { raft, machine, tag_of: commit::Event::tag, records_max: 3 }).unwrap();
+    }
+
+    let (leader, _) = lab.next_event(Duration::from_secs(10)).unwrap();
+    lab.run(Duration::from_secs(1));
+    lab.take_events();
+    leader
+}
+
+#[test]
+fn each_command_ends_in_one_event_with_its_tag() {
+    let mut lab = Lab::new();
+    let leader = start_coordinator(&mut lab);
+    let follower = IDS.into_iter().find(|id| *id != leader).unwrap();
+
+    // The first transaction aborts when its votes time out.
+    let begin = commit::Command::Begin { shares: vec![(OWN, "x".into()), (LOST, "y".into())] };
+    let decided = lab.submit(leader, begin.clone());
+    let refused = lab.submit(leader, commit::Command::Begin { shares: Vec::new() });
+    let not_here = lab.submit(follower, begin);
+    lab.run(Duration::from_secs(10));
+
+    let events = lab.take_events();
+    for tag in [decided, refused, not_here] {
+        let endings = events.iter().filter(|(_, event)| event.tag(commit::Event::tag) == Some(tag));
+        assert_eq!(endings.count(), 1, "{tag:?} in {events:?}");
+    }
+}
+
 const LOST: NodeId = NodeId(21);
 
 /// A transaction with one participant stays open until that participant reports its decision.
@@ -99,15 +133,8 @@ fn begin_with_the_lost_node() -> commit::Command {
 
 #[test]
 fn a_replicated_coordinator_can_give_up_on_a_lost_participant() {
-    let mut lab = Lab::<OnLeader<Commit>>::new();
-    for id in IDS {
-        let raft = quorate_raft::Config::new(id, Voters::majority(IDS).unwrap());
-        let machine = commit::Config::new(OWN);
-        lab.start(id, Config { raft, machine, tag_of: commit::Event::tag, records_max: 3 }).unwrap();
-    }
-    let (leader, _) = lab.next_event(Duration::from_secs(10)).unwrap();
-    lab.run(Duration::from_secs(1));
-    lab.take_events();
+    let mut lab = Lab::new();
+    let leader = start_coordinator(&mut lab);
 
     lab.submit(leader, begin_with_the_lost_node());
     assert_eq!(lab.next_event(Duration::from_secs(30)), None);

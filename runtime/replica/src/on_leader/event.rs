@@ -68,12 +68,13 @@ pub enum Event<C, E> {
 }
 
 impl<C, E> Event<C, E> {
-    /// The tag of the command that this event ends, if any. `None` for [`Event::Machine`]: ask the event
-    /// in it.
-    pub const fn tag(&self) -> Option<Tag> {
+    /// The tag of the command that this event ends, if any. `tag_of` returns it for an event of the instance, like
+    /// [`Config::tag_of`]: for example, `event.tag(commit::Event::tag)`.
+    pub fn tag(&self, tag_of: impl FnOnce(&E) -> Option<Tag>) -> Option<Tag> {
         match self {
+            Self::Machine(event) => tag_of(event),
             Self::NotHere { tag, .. } | Self::Unknown { tag } => Some(*tag),
-            Self::Machine(_) | Self::Runs(_) | Self::Broken => None,
+            Self::Runs(_) | Self::Broken => None,
         }
     }
 }
