@@ -1,13 +1,13 @@
 //! `OnLeader` writes only records that it can read back. Any other would stop every node permanently.
 #![allow(clippy::disallowed_types, reason = "the order of a hash table changes when it is read back")]
 
-use core::{convert::Infallible, hash::Hasher, time::Duration};
+use core::{convert::Infallible, fmt::Debug, hash::Hasher, time::Duration};
 use std::collections::HashMap;
 
 use quorate_machine::{Durable, Input, InputOf, Lab, Machine, NodeId, OutboxOf, Time};
 use quorate_quorum::Voters;
 use quorate_replica::on_leader::{Config, Event, OnLeader, RecordError};
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize, de::DeserializeOwned};
 
 const IDS: [NodeId; 3] = [NodeId(1), NodeId(2), NodeId(3)];
 const SECOND: Duration = Duration::from_secs(1);
@@ -193,4 +193,135 @@ fn unusual_records_that_can_be_read_back_are_written() {
     let Outcome { fate, error } = write_and_restart(Record::Ended { text: "done".into() }, &Record::Plain);
     assert_eq!(fate, Fate::Durable);
     assert_eq!(error, None);
+}
+
+/// Writes each command as a record, and keeps them all.
+struct List<R> {
+    records: Vec<R>,
+    /// Whether its checkpoints have each record twice, which `absorb` rejects.
+    is_faulty: bool,
+}
+
+impl<R: Clone> Machine for List<R> {
+    type Message = ();
+    type Command = R;
+    type Record = R;
+    type Event = ();
+
+    fn step(&mut self, _: Time, input: InputOf<Self>, out: &mut OutboxOf<Self>) {
+        if let Input::Submit { command, .. } = input {
+            self.records.push(command.clone());
+            out.note(command);
+        }
+    }
+
+    fn deadline(&self) -> Option<Time> {
+        None
+    }
+
+    fn digest(&self, _: &mut dyn Hasher) {}
+}
+
+impl<R: Clone + PartialEq> Durable for List<R> {
+    type Config = bool;
+    type Image = Vec<R>;
+    type Error = &'static str;
+
+    fn absorb(image: &mut Vec<R>, record: R) -> Result<(), &'static str> {
+        if image.contains(&record) {
+            return Err("the record is a duplicate");
+        }
+        image.push(record);
+        Ok(())
+    }
+
+    fn recover(is_faulty: bool, records: Vec<R>, _: u64, _: Time) -> Result<Self, &'static str> {
+        Ok(Self { records, is_faulty })
+    }
+
+    fn checkpoint(&self, record: &mut dyn FnMut(R)) {
+        for kept in &self.records {
+            record(kept.clone());
+            if self.is_faulty {
+                record(kept.clone());
+            }
+        }
+    }
+}
+
+/// Starts or restarts the only node of a cluster, which compacts after each record.
+fn start_list<R>(lab: &mut Lab<OnLeader<List<R>>>, is_faulty: bool)
+where
+    R: Clone + Debug + PartialEq + Serialize + DeserializeOwned,
+{
+    let raft = quorate_raft::Config::new(IDS[0], Voters::majority([IDS[0]]).unwrap());
+    lab.start(IDS[0], Config { raft, machine: is_faulty, tag_of: |()| None, records_max: 1 }).unwrap();
+    lab.run(5 * SECOND);
+}
+
+/// Writes the records, and checks that a restart keeps them all. Returns the error that the node has reported.
+fn keep_across_a_restart<R>(records: &[R], is_faulty: bool) -> Option<RecordError>
+where
+    R: Clone + Debug + PartialEq + Serialize + DeserializeOwned,
+{
+    let mut lab = Lab::new();
+    start_list(&mut lab, is_faulty);
+    for record in records {
+        lab.submit(IDS[0], record.clone());
+    }
+    lab.run(SECOND);
+
+    let node = lab.node(IDS[0]).unwrap();
+    let error = node.last_record_error();
+    let status = node.raft().status();
+    assert_eq!(status.snapshot.index == status.committed, error.is_none(), "{error:?} with {status:?}");
+
+    start_list(&mut lab, is_faulty);
+    assert_eq!(lab.node(IDS[0]).unwrap().image(), records);
+    error
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+struct Job {
+    id: u64,
+    #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "none_if_missing")]
+    priority: Option<u8>,
+}
+
+#[allow(clippy::unnecessary_wraps, reason = "serde requires this signature")]
+fn none_if_missing<'de, D: Deserializer<'de>>(from: D) -> Result<Option<u8>, D::Error> {
+    Ok(Option::deserialize(from).unwrap_or_default())
+}
+
+#[test]
+fn a_snapshot_keeps_complete_records() {
+    let jobs = [1, 2, 3, 4].map(|id| Job { id, priority: Some(9) });
+    assert_eq!(keep_across_a_restart(&jobs, false), None);
+}
+
+#[test]
+fn an_omitted_last_field_is_not_read_from_the_next_record() {
+    let jobs = [1, 2, 3, 4].map(|id| Job { id, priority: None });
+    let error = keep_across_a_restart(&jobs, false);
+    assert!(matches!(error, Some(RecordError::InCheckpoint { .. })), "{error:?}");
+}
+
+/// These bytes are also two other records, so it is not enough to count the records.
+#[test]
+pub(crate) fn the_records_of_a_snapshot_keep_their_boundaries() {
+    let jobs = [Job { id: 7, priority: None }, Job { id: 1, priority: Some(9) }];
+    let error = keep_across_a_restart(&jobs, false);
+    assert!(matches!(error, Some(RecordError::InCheckpoint { .. })), "{error:?}");
+}
+
+#[test]
+pub(crate) fn a_record_without_bytes_is_not_lost_in_a_snapshot() {
+    let error = keep_across_a_restart(&[()], false);
+    assert!(matches!(error, Some(RecordError::InCheckpoint { .. })), "{error:?}");
+}
+
+#[test]
+pub(crate) fn a_checkpoint_that_cannot_be_replayed_does_not_replace_the_log() {
+    let error = keep_across_a_restart(&[1_u8, 2], true);
+    assert!(matches!(error, Some(RecordError::InCheckpoint { .. })), "{error:?}");
 }

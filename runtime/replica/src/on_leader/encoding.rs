@@ -22,7 +22,8 @@ pub enum RecordError {
         /// The name of the record's type.
         type_name: &'static str,
     },
-    /// A checkpoint has the record, so log compaction was postponed.
+    /// A checkpoint has the record, so log compaction was postponed. There, a record must also have at least one
+    /// byte, be decoded from exactly its own bytes when others follow, and be accepted by `absorb`.
     #[error(
         "the log was not compacted, because a record of the type {type_name} cannot be read back; {USUAL_CAUSES}"
     )]
@@ -33,30 +34,17 @@ pub enum RecordError {
     },
 }
 
-struct Encoded {
-    bytes: Bytes,
-    /// Whether decoding reads all bytes. A last field with `skip_deserializing` leaves some.
-    is_fully_read: bool,
-}
-
-/// Encodes an entry of the log, whose reader ignores bytes that are left over.
-pub(super) fn encode_entry<T: Serialize + DeserializeOwned>(entry: &T) -> Option<Bytes> {
-    Some(encode(entry)?.bytes)
-}
-
-/// Encodes a value of a snapshot. There, bytes that are left over would be read as the next record.
-pub(super) fn encode_for_snapshot<T: Serialize + DeserializeOwned>(value: &T) -> Option<Bytes> {
-    let Encoded { bytes, is_fully_read } = encode(value)?;
-    is_fully_read.then_some(bytes)
-}
-
-fn encode<T: Serialize + DeserializeOwned>(value: &T) -> Option<Encoded> {
+/// Encodes a value, unless it cannot be read back from these bytes.
+pub(super) fn encode<T: Serialize + DeserializeOwned>(value: &T) -> Option<Bytes> {
     let bytes = postcard::to_allocvec(value).ok()?;
-    let Ok(Ok((read, rest))) = without_panic(|| postcard::take_from_bytes(&bytes)) else { return None };
+    let (read, _) = decode(&bytes)?;
     if is_misread(value, &read) {
         return None;
     }
+    Some(bytes.into())
+}
 
-    let is_fully_read = rest.is_empty();
-    Some(Encoded { bytes: bytes.into(), is_fully_read })
+/// The value with which the bytes begin, and the bytes after it. `None` if its decoder fails or panics.
+pub(super) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Option<(T, &[u8])> {
+    without_panic(|| postcard::take_from_bytes(bytes)).ok()?.ok()
 }
