@@ -1,0 +1,33 @@
+//! The nodes of the current code.
+#![expect(clippy::duplicate_mod, reason = "the files in `both` are compiled against each version")]
+
+#[path = "both/driver.rs"]
+mod driver;
+mod paxos;
+#[path = "both/raft.rs"]
+mod raft;
+
+use quorate_machine::{self as machine, Time};
+use quorate_raft::node as raft_node;
+
+use crate::{
+    messages::Description,
+    node::{Process, Start},
+    settings::Protocol,
+};
+
+pub fn start(start: &Start, wal: &[Vec<u8>], seed: u64, now: Time) -> Box<dyn Process> {
+    match start.settings.protocol {
+        Protocol::Raft | Protocol::FixedRaft => driver::start::<raft_node::RaftNode>(start, wal, seed, now),
+        Protocol::Paxos => driver::start::<quorate_paxos::log::Log>(start, wal, seed, now),
+    }
+}
+
+pub fn describe(protocol: Protocol, bytes: &[u8]) -> Description {
+    if protocol == Protocol::Paxos {
+        return paxos::describe(bytes);
+    }
+
+    // The current code has the release's type of message.
+    crate::released::describe(protocol, bytes)
+}
