@@ -127,6 +127,7 @@ fn answer(outcome: Event, seen: u64) -> u64 {
             println!("Nothing has changed: {refusal}.");
             seen
         }
+        _ => seen,
     }
 }
 

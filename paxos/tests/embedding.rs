@@ -52,7 +52,7 @@ fn progress_follows_a_node_from_unreachable_over_a_snapshot_to_caught_up() {
     assert_eq!(seen(&lab, follower), (Index(1), Some(true), false));
     assert_eq!(seen(&lab, late), (Index(0), None, false));
 
-    lab.submit(leader, Command::Compact { upto: Index(1), parts: vec!["state".into()] });
+    lab.submit(leader, Command::Compact { upto: Index(1), state: "state".into() });
     lab.lose(|_, _, message| matches!(message.body, Body::Part { .. }));
     lab.start(late, config(late)).unwrap();
     lab.run(SECOND);
@@ -60,7 +60,12 @@ fn progress_follows_a_node_from_unreachable_over_a_snapshot_to_caught_up() {
 
     // The request that follows the snapshot is lost, so only the acknowledgement shows that the transfer has
     // ended.
-    lab.lose(|_, _, message| matches!(message.body, Body::Fetch { after: Index(1), .. }));
+    lab.lose(|_, _, message| {
+        matches!(
+            message.body,
+            Body::Fetch { after: Index(1), .. } | Body::FetchWithRanges { after: Index(1) }
+        )
+    });
     lab.crash(follower);
     lab.run(SECOND);
     assert_eq!(seen(&lab, late), (Index(1), Some(true), false));
@@ -73,7 +78,7 @@ fn progress_follows_a_node_from_unreachable_over_a_snapshot_to_caught_up() {
 fn no_encoded_message_or_record_exceeds_the_limit() {
     const LIMIT: usize = 2_000;
     let ids: Vec<_> = (0..Voters::MAX as u64).map(|nth| NodeId(u64::MAX - nth)).collect();
-    let voters = Voters::joint(ids.clone(), ids.clone()).unwrap();
+    let voters = Voters::majority(ids.clone()).unwrap();
     let config = |id| Config { voters: voters.clone(), ..config(id) }.with_max_message_bytes(LIMIT);
     let up = &ids[..33];
     let late = ids[33];
@@ -90,7 +95,10 @@ fn no_encoded_message_or_record_exceeds_the_limit() {
         lab.start(*id, config(*id)).unwrap();
     }
     lab.run(SECOND);
+    lab.submit(up[0], Command::ChangeVoters(Voters::joint(ids.clone(), ids.clone()).unwrap()));
+    lab.run(SECOND);
     let leader = leader_of(&lab, up).unwrap();
+    assert!(lab.node(leader).unwrap().voters().is_joint());
     let follower = *up.iter().find(|id| **id != leader).unwrap();
     let Config { proposal_bytes_max, snapshot_part_bytes_max, .. } = config(leader);
     for id in [leader, follower] {
@@ -99,13 +107,13 @@ fn no_encoded_message_or_record_exceeds_the_limit() {
         }
     }
     lab.run(SECOND / 5);
-    let parts = vec![Bytes::from(vec![0; snapshot_part_bytes_max]); 3];
-    lab.submit(leader, Command::Compact { upto: Index(20), parts });
+    let state = Bytes::from(vec![0; 3 * snapshot_part_bytes_max]);
+    lab.submit(leader, Command::Compact { upto: Index(20), state });
     lab.start(late, config(late)).unwrap();
     lab.run(SECOND / 2);
 
     let status = lab.node(late).unwrap().status();
-    assert_eq!((status.delivered, status.counters.installs), (Index(62), 1));
+    assert_eq!((status.delivered, status.counters.installs), (Index(63), 1));
     assert!((proposal_bytes_max..=LIMIT).contains(&largest.get()), "{largest:?}");
     lab.node(late).unwrap().checkpoint(&mut |record| {
         assert!(postcard::to_allocvec(&record).unwrap().len() <= LIMIT, "{record:?}");

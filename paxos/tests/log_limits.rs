@@ -38,9 +38,14 @@ fn propose_100_kb(lab: &mut Lab<Log>, leader: NodeId) {
     }
 }
 
+/// Takes all events, and returns whether this node has requested a snapshot.
+fn has_requested(lab: &mut Lab<Log>, id: NodeId) -> bool {
+    lab.take_events().iter().any(|(node, event)| *node == id && matches!(event, Event::SnapshotNeeded { .. }))
+}
+
 fn compact(lab: &mut Lab<Log>, id: NodeId) {
     let upto = lab.node(id).unwrap().status().delivered;
-    lab.submit(id, Command::Compact { upto, parts: vec!["state".into()] });
+    lab.submit(id, Command::Compact { upto, state: "state".into() });
 }
 
 /// The node with the short log must adopt the tail as a candidate, or vote for it as a follower.
@@ -56,11 +61,11 @@ pub(crate) fn a_new_leader_commits_a_tail_that_exceeds_the_limit_of_a_voter() {
 
         let short = followers[0];
         let next_leader = if role == Role::Leader { short } else { leader };
-        lab.lose(move |from, _, message| from != next_leader && message.body == Body::Ask);
+        lab.lose(move |from, _, message| from != next_leader && message.body == Body::PreVote);
         lab.start(short, config(short, 10_000)).unwrap();
         lab.run(3 * SECOND);
         assert!(lab.node(short).unwrap().entries().count() < 30, "a compaction can still free space");
-        assert!(lab.node(short).unwrap().should_compact());
+        assert!(has_requested(&mut lab, short));
 
         compact(&mut lab, short);
         lab.run(3 * SECOND);
@@ -119,7 +124,7 @@ pub(crate) fn a_follower_that_restarts_with_a_full_log_catches_up() {
     let voters = Voters::majority(IDS).unwrap();
     let small_config = Config { log_bytes_max: 2 << 20, ..Config::new(small, voters.clone()) };
     let mut lab = Lab::<Log>::new();
-    lab.lose(move |from, _, message| from == small && message.body == Body::Ask);
+    lab.lose(move |from, _, message| from == small && message.body == Body::PreVote);
     lab.start(leader, Config::new(leader, voters)).unwrap();
     lab.start(small, small_config.clone()).unwrap();
     lab.run(2 * SECOND);
@@ -132,7 +137,7 @@ pub(crate) fn a_follower_that_restarts_with_a_full_log_catches_up() {
     let mut has_restarted = false;
     for _ in 0..1_000 {
         lab.run(SECOND / 100);
-        if !lab.node(small).unwrap().should_compact() {
+        if !has_requested(&mut lab, small) {
             continue;
         }
 
@@ -150,12 +155,11 @@ pub(crate) fn a_follower_that_restarts_with_a_full_log_catches_up() {
 
 /// The follower fetches from its commit index, so each response has its own entries again, followed by new ones.
 #[test]
-#[expect(deprecated, reason = "the change must not wait for the follower")]
 pub(crate) fn a_full_follower_that_has_missed_a_membership_change_catches_up() {
     let [leader, small, _] = IDS;
     let voters = Voters::majority(IDS).unwrap();
     let mut lab = Lab::<Log>::new();
-    lab.lose(move |from, _, message| from != leader && message.body == Body::Ask);
+    lab.lose(move |from, _, message| from != leader && message.body == Body::PreVote);
     for id in IDS {
         lab.start(id, Config::new(id, voters.clone())).unwrap();
     }
@@ -169,7 +173,7 @@ pub(crate) fn a_full_follower_that_has_missed_a_membership_change_catches_up() {
 
     lab.start(small, config(small, 10_000)).unwrap();
     lab.run(2 * SECOND);
-    assert!(lab.node(small).unwrap().should_compact(), "it has delivered nothing");
+    assert!(has_requested(&mut lab, small), "it has delivered nothing");
 
     compact(&mut lab, small);
     lab.run(2 * SECOND);
@@ -184,7 +188,7 @@ pub(crate) fn a_full_follower_acknowledges_its_entries_again_after_a_restart() {
     let voters = Voters::majority(IDS).unwrap();
     let small_config = Config { log_bytes_max: 10_000, ..Config::new(small, voters.clone()) };
     let mut lab = Lab::<Log>::new();
-    lab.lose(move |from, _, message| from == small && message.body == Body::Ask);
+    lab.lose(move |from, _, message| from == small && message.body == Body::PreVote);
     lab.start(leader, Config::new(leader, voters)).unwrap();
     lab.start(small, small_config.clone()).unwrap();
     lab.run(2 * SECOND);
@@ -198,7 +202,7 @@ pub(crate) fn a_full_follower_acknowledges_its_entries_again_after_a_restart() {
     lab.lose(|_, _, _| false);
     lab.start(small, small_config).unwrap();
     lab.run(10 * SECOND);
-    assert!(lab.node(small).unwrap().should_compact(), "it has delivered nothing");
+    assert!(has_requested(&mut lab, small), "it has delivered nothing");
 
     compact(&mut lab, small);
     lab.run(2 * SECOND);

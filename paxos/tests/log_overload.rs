@@ -38,10 +38,8 @@ impl Workload for Proposals {
     }
 
     fn on_event(&mut self, lab: &mut Lab<Log>, id: NodeId, event: Event, ended: &mut Ended) {
-        let node = lab.node(id).expect("it has emitted an event");
-        if matches!(event, Event::Committed { .. }) && node.should_compact() {
-            let upto = node.status().delivered;
-            lab.submit(id, Command::Compact { upto, parts: vec!["state".into()] });
+        if let Event::SnapshotNeeded { upto } = event {
+            lab.submit(id, Command::Compact { upto, state: "state".into() });
         }
         if let Event::Role { role: Role::Leader, .. } = event {
             self.elections += 1;
@@ -63,7 +61,7 @@ impl Workload for Proposals {
 impl Snapshots for Proposals {
     fn compact(lab: &mut Lab<Log>, id: NodeId, parts: Vec<Bytes>) {
         let upto = lab.node(id).expect("it runs").status().delivered;
-        lab.submit(id, Command::Compact { upto, parts });
+        lab.submit(id, Command::Compact { upto, state: parts.concat().into() });
     }
 
     fn snapshot_bytes(message: &Message) -> usize {

@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use quorate_machine::Chance;
-use quorate_paxos::log::{Body, Command, Message};
+use quorate_paxos::log::{Body, Command, Index, Message};
 use quorate_sim::overload::{Call, Clients, Cluster, IDS, Scenario, Transport, repair};
 
-use crate::{log_overload::Proposals, notices::missing_range};
+use crate::log_overload::Proposals;
 
 const MILLI: Duration = Duration::from_millis(1);
 
@@ -98,7 +98,8 @@ pub(crate) fn a_partial_copy_does_not_stand_for_its_whole_append() {
         lab.lost().into_iter().find(|(.., sent)| count(sent) == 3).expect("an accept");
 
     for (after, expected) in [(end + 1, 2), (end, 3), (end + 1, 0)] {
-        lab.send(follower, leader, Message { body: missing_range(after, end + 3), ..accept });
+        let body = Body::MissingRange { after: Index(after), upto: Index(end + 3) };
+        lab.send(follower, leader, Message { body, ..accept });
         lab.run(MILLI);
 
         let resent: usize = lab.lost().iter().map(|(.., sent)| count(sent)).sum();

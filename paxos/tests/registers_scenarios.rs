@@ -12,8 +12,8 @@ use bytes::Bytes;
 use quorate_machine::{Durable, Machine, NodeId, Tag, Time};
 use quorate_paxos::{
     registers::{
-        Answer, Body, Cell, Command, Config, ConfigError, Counters, Event, Image, Message, Record,
-        RecoverError, Refusal, Registers, Request, Status,
+        Answer, Body, Cell, Command, Config, ConfigError, Event, Image, Message, Record, RecoverError,
+        Refusal, Registers, Request, Status,
     },
     synod::{Ballot, Vote},
 };
@@ -140,6 +140,7 @@ impl Lab {
             | Event::Stale { tag, .. }
             | Event::Unknown { tag }
             | Event::Refused { tag, .. } => *tag == of,
+            _ => false,
         });
         let outcome = events.next().cloned();
         assert_eq!(events.next(), None, "a command has one outcome");
@@ -338,7 +339,7 @@ pub(crate) fn a_response_to_an_earlier_ballot_does_not_count() {
     assert!(!lab.in_flight.iter().any(|(_, _, message)| is_accept(&message.body)), "{:?}", lab.in_flight);
     lab.send(2, 1, Body::Answer(Answer::Promised { ballot: second, vote: None }));
     let counters = lab.status(1).counters;
-    assert_eq!(counters, Counters { ballots: 2, defeats: 1, late: 2, ..counters });
+    assert_eq!((counters.ballots, counters.defeats, counters.late), (2, 1, 2));
     assert!(lab.in_flight.iter().any(|(_, _, message)| is_accept(&message.body)), "{:?}", lab.in_flight);
 }
 

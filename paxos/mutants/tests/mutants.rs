@@ -5,11 +5,8 @@ extern crate quorate_paxos_mutants as quorate_paxos;
 extern crate quorate_subjects_mutants as quorate_subjects;
 
 #[path = "../../tests/scenarios/mod.rs"]
-#[allow(deprecated, reason = "`Command::ChangeVoters` must keep working")]
 mod log_scenarios;
 
-#[path = "../../tests/applied.rs"]
-mod applied;
 #[path = "../../../testing/subjects/tests/logs/large_commands.rs"]
 mod large_commands;
 #[path = "../../../testing/subjects/tests/logs/links.rs"]
@@ -23,8 +20,6 @@ mod log_limits;
 mod log_overload;
 #[path = "../../tests/log_repair.rs"]
 mod log_repair;
-#[path = "../../tests/notices.rs"]
-mod notices;
 #[path = "../../tests/protocol.rs"]
 mod protocol;
 #[path = "../../tests/registers_overload.rs"]
@@ -33,6 +28,8 @@ mod registers_overload;
 mod scenarios;
 #[path = "../../tests/search/mod.rs"]
 mod search;
+#[path = "../../tests/snapshots.rs"]
+mod snapshots;
 #[path = "../../tests/synod.rs"]
 mod synod;
 
@@ -56,12 +53,6 @@ const SIMULATIONS: &[hunt::Simulation] = &[
     ("plans", 2_000, registers::plan, |mutant| Seeded::in_plans(mutant, registers::Cluster)),
     ("log plans", 900, log::plans::plan, |mutant| Seeded::in_plans(mutant, FIXED)),
     ("plans with other voters", 700, log::joins::plan, |mutant| Seeded::in_plans(mutant, CHANGING)),
-    (
-        "plans with methods",
-        700,
-        |seed| log::joins::plan(log::seed_with_methods(seed)),
-        |mutant| Seeded::in_plans(mutant, CHANGING),
-    ),
     ("aimed plans", 600, |seed| CHANGING.aimed_plan(seed), |mutant| Seeded::in_plans(mutant, CHANGING)),
     ("catch-up", 200, |seed| FIXED.catch_up_plan(seed), |mutant| Seeded::in_plans(mutant, FIXED)),
     ("endurance", 40, endurance::plan, |mutant| {

@@ -154,7 +154,8 @@ impl Epochs {
 }
 
 impl Log {
-    /// The current voters.
+    /// The current voters. They are joint while the initial voters are
+    /// [in doubt](crate::guide#wals-of-earlier-releases).
     pub fn voters(&self) -> &Voters {
         &self.epochs.current().voters
     }

@@ -176,13 +176,8 @@ impl Log {
         }
     }
 
-    /// No flush can be scheduled at [`Time::MAX`]. The methods that submit commands bypass the clock.
+    /// No flush can be scheduled at [`Time::MAX`].
     fn has_seen_end_of_time(&self) -> bool {
-        let proposals = &self.proposals;
         self.clock.latest().next() == Time::MAX
-            || proposals.queued.back().is_some_and(|last| last.since == Time::MAX)
-            || proposals.appended.last().is_some_and(|last| last.since == Time::MAX)
-            || self.reads.waiting.back().is_some_and(|last| last.since == Time::MAX)
-            || (proposals.readiness.len() > 0 && proposals.readiness.oldest() == Time::MAX)
     }
 }

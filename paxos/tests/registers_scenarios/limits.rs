@@ -130,13 +130,17 @@ pub(crate) fn a_request_beyond_the_limits_is_counted_and_ignored() {
     const VALUE_BYTES_MAX: usize = 4;
 
     let none = Counters::default();
-    let nonsense = Counters { nonsense: 1, ..none };
+    let mut nonsense = none;
+    nonsense.nonsense = 1;
+    let mut leap = none;
+    leap.leaps = 1;
+
     for (case, ballot, key_bytes, value_bytes, counters) in [
         ("at both limits", ballot(1, 2), KEY_BYTES_MAX, VALUE_BYTES_MAX, none),
         ("a long key", ballot(1, 2), KEY_BYTES_MAX + 1, 1, nonsense),
         ("a large value", ballot(1, 2), 1, VALUE_BYTES_MAX + 1, nonsense),
         ("the ballot of another node", ballot(1, 3), 1, 1, nonsense),
-        ("a round far ahead", ballot(u64::MAX / 2, 2), 1, 1, Counters { leaps: 1, ..none }),
+        ("a round far ahead", ballot(u64::MAX / 2, 2), 1, 1, leap),
     ] {
         let mut lab = Lab::with(3, |config| {
             config.key_bytes_max = KEY_BYTES_MAX;

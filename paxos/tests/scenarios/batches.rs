@@ -28,8 +28,8 @@ fn cluster() -> (Lab, NodeId) {
 /// Writing this snapshot takes a second.
 fn compact(lab: &mut Lab, node: NodeId, upto: u64) {
     lab.net.delay_disk(node, SYNC);
-    let parts = vec![Bytes::from_static(&[0; 1_000]); CHUNKS];
-    lab.net.submit(node, Command::Compact { upto: Index(upto), parts });
+    let state = Bytes::from(vec![0; 1_000 * CHUNKS]);
+    lab.net.submit(node, Command::Compact { upto: Index(upto), state });
     lab.pass(3 * SYNC);
 }
 
@@ -61,7 +61,7 @@ pub fn a_snapshot_is_complete_before_the_log_is_full() {
     for _ in 0..18 {
         lab.net.submit(leader, Command::Propose(vec![0; 500].into()));
         lab.pass(SYNC);
-        assert!(!lab.log(leader).should_compact() || lab.status(leader).snapshot.index == Index(2));
+        assert!(!lab.is_snapshot_requested(leader) || lab.status(leader).snapshot.index == Index(2));
     }
     assert_eq!(snapshots(&lab, leader), (1, Index(2)));
 }
@@ -110,7 +110,7 @@ pub fn a_fetched_snapshot_completes_the_own_one() {
     lab.net.lose(move |_, to, _| to == node);
     compact(&mut lab, node, 2);
     lab.propose_and_pass(leader, "c", SYNC);
-    lab.net.submit(leader, Command::Compact { upto: Index(3), parts: vec!["state".into()] });
+    lab.net.submit(leader, Command::Compact { upto: Index(3), state: "state".into() });
     lab.pass(SYNC);
     lab.net.lose(|_, _, _| false);
     lab.pass(6 * ELECTION);
@@ -121,7 +121,7 @@ pub fn a_fetched_snapshot_completes_the_own_one() {
 pub fn a_node_that_becomes_a_voter_writes_its_snapshot_again() {
     let (mut lab, leader) = cluster();
     compact(&mut lab, id(4), 2);
-    lab.change_when_ready(leader, &[1, 2, 3, 4]);
+    lab.change_voters(leader, &[1, 2, 3, 4]);
     lab.pass(2 * ELECTION);
     assert_eq!(snapshots(&lab, id(4)), (0, Index::ZERO), "the initial voters are recorded first");
     lab.pass(6 * ELECTION);
@@ -136,9 +136,18 @@ pub fn a_full_log_asks_for_no_snapshot_while_one_is_written() {
     }
     lab.pass(ELECTION);
     assert!(lab.log(leader).needs_snapshot());
+    let requests = |lab: &Lab| {
+        lab.events(leader).iter().filter(|event| matches!(event, Event::SnapshotNeeded { .. })).count()
+    };
+    assert_eq!(requests(&lab), 1);
+
     let delivered = lab.status(leader).delivered;
     compact(&mut lab, leader, delivered.0);
     assert_eq!(snapshots(&lab, leader), (0, Index::ZERO));
     assert!(!lab.log(leader).needs_snapshot());
-    assert!(!lab.log(leader).should_compact());
+
+    // The request would be repeated meanwhile.
+    lab.net.delay_disk(leader, Duration::MAX);
+    lab.pass(20 * ELECTION);
+    assert_eq!(requests(&lab), 1);
 }

@@ -2,21 +2,22 @@
 
 use core::time::Duration;
 
-use bytes::Bytes;
 use quorate_machine::NodeId;
 use quorate_paxos::log::{Body, Command, Event, Index};
 
 use super::lab::{ELECTION, Lab, id};
 
 const LOG_BYTES: usize = 2_000;
-const CHUNKS: usize = 800;
 const CHUNK: &[u8] = &[0; 100];
+/// It has 800 chunks.
+const STATE: &[u8] = &[0; 80_000];
 
 /// Three voters, of which one is down, and a state that takes 2 s to transfer. Returns the leader and the
 /// node that is down.
 fn with_a_large_state() -> (Lab, NodeId, NodeId) {
     let mut lab = Lab::with(&[1, 2, 3], &[1, 2, 3], |config| {
         config.log_bytes_max = LOG_BYTES;
+        config.snapshot_part_bytes_max = CHUNK.len();
         config.log_keep_entries = 0;
     });
     let leader = lab.elect();
@@ -35,11 +36,7 @@ fn write(lab: &mut Lab, leader: NodeId, seconds: u32) {
         lab.net.submit(leader, Command::Propose(CHUNK.into()));
         lab.pass(Duration::from_millis(25));
         for node in [1, 2, 3, 4].map(id) {
-            if let Some(log) = lab.net.node(node).filter(|log| log.should_compact()) {
-                let upto = log.status().delivered;
-                let parts = vec![Bytes::from_static(CHUNK); CHUNKS];
-                lab.net.submit(node, Command::Compact { upto, parts });
-            }
+            lab.compact_on_request(node, STATE);
         }
     }
 }
@@ -78,7 +75,7 @@ pub fn a_node_catches_up_while_the_leader_compacts_without_pause() {
                 lab.start(id(3));
             }
             lab.propose(leader, "a");
-            lab.compact(leader, vec!["state".into()]);
+            lab.compact(leader, "state");
             lab.pass(Duration::from_millis(5));
         }
 
@@ -104,7 +101,7 @@ pub fn a_distant_node_catches_up_while_the_leader_compacts_often() {
             }
             lab.propose(leader, "a");
             if round % 5 == 0 {
-                lab.compact(leader, vec!["state".into()]);
+                lab.compact(leader, "state");
             }
             lab.pass(Duration::from_millis(10));
         }
@@ -126,7 +123,7 @@ pub fn a_joining_node_leaves_a_sender_that_keeps_restarting() {
     for _ in 0..6 {
         write(&mut lab, leader, 1);
         lab.restart(contact);
-        lab.change_when_ready(leader, &[1, 2, 3, 4]);
+        lab.change_voters(leader, &[1, 2, 3, 4]);
     }
     assert!(lab.log(id(4)).voters().contains(id(4)), "{:?}", lab.status(id(4)));
 }
@@ -144,7 +141,7 @@ pub fn a_joining_node_leaves_a_sender_that_is_stopped() {
 
     lab.crash(contact);
     for _ in 0..6 {
-        lab.change_when_ready(leader, &[1, 2, 3, 4]);
+        lab.change_voters(leader, &[1, 2, 3, 4]);
         write(&mut lab, leader, 1);
     }
     assert!(lab.log(id(4)).voters().contains(id(4)), "{:?}", lab.status(id(4)));
@@ -181,7 +178,7 @@ pub fn an_incomplete_snapshot_is_freed_when_the_entries_arrive() {
     let other = id((leader.0 + 1) % 3 + 1);
     lab.net.lose(move |from, to, _| (from, to) == (leader, node));
     lab.propose_and_pass(leader, "a", ELECTION / 3);
-    lab.net.submit(other, Command::Compact { upto: Index(1), parts: vec![Bytes::from_static(CHUNK); 4] });
+    lab.net.submit(other, Command::Compact { upto: Index(1), state: CHUNK.repeat(4).into() });
     lab.pass(4 * ELECTION);
     assert!(lab.log(node).refuses_snapshot().is_some());
     lab.net.lose(|_, _, _| false);
@@ -313,14 +310,15 @@ pub fn a_replay_takes_few_snapshots() {
         }
         lab.adjust(id(1), |config| config.log_bytes_max = log_bytes_max);
         let mut snapshots = 0;
-        while lab.status(id(1)).delivered < Index(129) {
+        let mut applied = Index::ZERO;
+        while applied < Index(129) {
             let (_, event) = lab.net.next_event(ELECTION).expect("the next batch");
-            if matches!(event, Event::Committed { .. }) {
-                if lab.log(id(1)).should_compact() {
-                    snapshots += 1;
-                    let upto = lab.status(id(1)).delivered;
-                    lab.net.submit(id(1), Command::Compact { upto, parts: vec!["state".into()] });
-                }
+            if let Event::SnapshotNeeded { upto } = event {
+                snapshots += 1;
+                lab.net.submit(id(1), Command::Compact { upto, state: "state".into() });
+            }
+            if let Event::Committed { first, .. } = event {
+                applied = first;
                 lab.propose(id(1), "clients do not wait");
             }
         }
@@ -332,7 +330,7 @@ pub fn a_replay_takes_few_snapshots() {
 #[test]
 pub fn no_log_is_kept_for_a_node_that_only_probes() {
     let (mut lab, leader, down) = with_a_large_state();
-    lab.change_when_ready(leader, &[1, 2, 3, 7, 8, 9]);
+    lab.change_voters(leader, &[1, 2, 3, 7, 8, 9]);
     write(&mut lab, leader, 5);
     assert!(lab.status(id(down.0 % 3 + 1)).log_bytes <= LOG_BYTES);
 }
@@ -345,12 +343,11 @@ pub fn replayed_entries_that_the_snapshot_includes_ask_for_no_other_one() {
         lab.pass(4 * ELECTION);
     };
     write(&mut lab);
-    lab.net
-        .submit(id(1), Command::Compact { upto: lab.status(id(1)).delivered, parts: vec!["state".into()] });
+    lab.net.submit(id(1), Command::Compact { upto: lab.status(id(1)).delivered, state: "state".into() });
     write(&mut lab);
-    assert!(!lab.log(id(1)).should_compact());
+    assert!(!lab.is_snapshot_requested(id(1)));
     lab.restart(id(1));
     lab.pass(4 * ELECTION);
     assert_eq!(lab.applied(id(1)).len(), 2, "the log has kept both entries");
-    assert!(!lab.log(id(1)).should_compact());
+    assert!(!lab.is_snapshot_requested(id(1)));
 }

@@ -59,7 +59,7 @@ pub fn a_new_leader_does_not_add_waiting_proposals_to_a_full_log() {
     let fill =
         |lab: &mut Lab, node| [(); 8].map(|()| lab.net.submit(node, Command::Propose(vec![0; 200].into())));
     lab.net.lose(move |from, _, message| {
-        from == old && (has_entries(message) || matches!(message.body, Body::Ask))
+        from == old && (has_entries(message) || matches!(message.body, Body::PreVote))
     });
     fill(&mut lab, old);
     lab.pass(ELECTION);

@@ -13,7 +13,7 @@ use quorate_paxos::{
 };
 
 use super::{
-    lab::{ELECTION, Lab, id, voters},
+    lab::{ELECTION, Lab, both, id, voters},
     outcome,
 };
 
@@ -233,15 +233,14 @@ pub fn a_compacted_log_without_a_snapshot_opens_as_each_release_wrote_it() {
 
         let config = Config::new(id(1), voters(&[1, 2, 3]));
         let replayed = checkpoint_of(image.clone(), config.clone());
-        for image in [image, replayed] {
+        // The record of 0.1.12 looks like a snapshot with contacts, until a start with the same list confirms it.
+        for (image, is_in_doubt) in [(image, name.starts_with("0.1.12")), (replayed, false)] {
             assert_eq!(image.base, imported().base, "{name}");
             assert_eq!(image.entries, imported().entries, "{name}");
-            for configured in [&[1, 2, 3][..], &[1], &[1, 2, 9], &[1, 4, 5, 9], &[1, 2, 3, 4, 5]] {
-                assert_eq!(
-                    recovered_voters(&image, configured),
-                    voters(&[1, 2, 3]),
-                    "{name}, {configured:?}"
-                );
+            assert_eq!(recovered_voters(&image, &[1, 2, 3]), voters(&[1, 2, 3]), "{name}");
+            for configured in [&[1][..], &[1, 2, 9], &[1, 4, 5, 9], &[1, 2, 3, 4, 5]] {
+                let expected = if is_in_doubt { both(&[1, 2, 3], configured) } else { voters(&[1, 2, 3]) };
+                assert_eq!(recovered_voters(&image, configured), expected, "{name}, {configured:?}");
             }
 
             let without_state = Log::recover(config.clone(), image, 1, Time::ZERO);
@@ -271,17 +270,17 @@ pub fn a_snapshot_of_imported_entries_keeps_its_voters() {
         let config = Config { applied: last.index, ..Config::new(id(1), voters(configured)) };
 
         let log = Log::recover(config, image, 1, Time::ZERO).expect("a valid image");
-        assert_eq!(*log.voters(), voters(&[1, 2, 3]), "{chunks} chunks, {configured:?}");
+        assert_eq!(*log.voters(), both(&[1, 2, 3], configured), "{chunks} chunks, {configured:?}");
     }
 }
 
 /// Node 2 has written the last entry, and the second list no longer has it.
 #[test]
-pub fn stored_contacts_are_not_the_voters_of_a_snapshot_with_chunks() {
+pub fn stored_contacts_do_not_decide_alone() {
     for configured in [&[1, 2, 3][..], &[1, 3, 4, 5, 6]] {
         let epoch = Epoch { since: Index::ZERO, voters: Arc::new(voters(&[1, 3, 4])) };
         let image = compacted(Some(Snapshot::new(at(5), epoch, vec!["state".into()])));
-        assert_eq!(recovered_voters(&image, configured), voters(configured));
+        assert_eq!(recovered_voters(&image, configured), both(&[1, 3, 4], configured));
     }
 }
 
@@ -294,7 +293,7 @@ pub fn the_contacts_in_a_checkpoint_do_not_exclude_a_node_that_has_voted() {
 
 /// Releases up to 0.1.0 stored a fetched snapshot with the contacts of its sender. Node 2 has written the last entry.
 #[test]
-pub fn stored_contacts_are_not_the_voters_even_without_chunks() {
+pub fn stored_contacts_do_not_decide_alone_even_without_chunks() {
     for (contacts, configured, base) in [
         (&[1][..], &[1, 2, 3][..], 5),
         (&[1], &[1, 3, 4], 5),
@@ -305,7 +304,7 @@ pub fn stored_contacts_are_not_the_voters_even_without_chunks() {
         let epoch = Epoch { since: Index::ZERO, voters: Arc::new(voters(contacts)) };
         let snapshot = Snapshot::new(at(5), epoch, Vec::new());
         let image = Image { base: at(base), ..compacted(Some(snapshot)) };
-        assert_eq!(recovered_voters(&image, configured), voters(configured), "{contacts:?}");
+        assert_eq!(recovered_voters(&image, configured), both(contacts, configured), "{contacts:?}");
     }
 }
 
@@ -325,7 +324,7 @@ fn restart_without_chunks(log_keep_entries: u64) -> Lab {
     lab.elect();
     lab.propose_many(id(1), "old", 6);
     lab.pass(ELECTION);
-    lab.compact(id(1), vec!["old state".into()]);
+    lab.compact(id(1), "old state");
     lab.pass(ELECTION);
 
     lab.crash(id(1));
@@ -342,7 +341,7 @@ fn restart_without_chunks(log_keep_entries: u64) -> Lab {
 pub fn a_node_without_chunks_takes_no_second_snapshot_at_the_same_index() {
     let mut lab = restart_without_chunks(0);
     let upto = lab.status(id(1)).delivered;
-    let tag = lab.net.submit(id(1), Command::Compact { upto, parts: vec!["encoded anew".into()] });
+    let tag = lab.net.submit(id(1), Command::Compact { upto, state: "encoded anew".into() });
     lab.pass(ELECTION);
     assert_eq!(outcome(&lab, id(1), tag), Some("refused"));
 }
@@ -357,9 +356,9 @@ pub fn a_node_without_chunks_serves_its_next_snapshot() {
 
         lab.propose_many(id(1), "new", 6);
         lab.pass(ELECTION);
-        lab.compact(id(1), vec!["new state".into()]);
+        lab.compact(id(1), "new state");
         lab.pass(20 * ELECTION);
-        assert_eq!(lab.state(id(2)), ["new state"], "with {log_keep_entries} kept entries");
+        assert_eq!(lab.state(id(2)), "new state", "with {log_keep_entries} kept entries");
     }
 }
 
@@ -405,7 +404,7 @@ pub fn a_new_cluster_starts_from_existing_state() {
         lab.pass(5 * ELECTION);
         assert_eq!(*lab.log(id(3)).voters(), voters(&[1]));
         assert!(lab.status(id(1)).ballot > BALLOT);
-        let change = lab.change_when_ready(id(1), &[1, 2, 3]);
+        let change = lab.change_voters(id(1), &[1, 2, 3]);
         lab.pass(3 * ELECTION);
         assert_eq!(outcome(&lab, id(1), change), Some("proposed"));
         lab.propose_and_pass(id(3), "a", ELECTION);

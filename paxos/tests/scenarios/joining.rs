@@ -9,7 +9,7 @@ use quorate_paxos::{
 };
 
 use super::{
-    lab::{ELECTION, Lab, id, others, voters},
+    lab::{ELECTION, Lab, both, id, others, voters},
     outcome,
 };
 
@@ -68,31 +68,20 @@ pub fn the_contacts_in_a_received_snapshot_are_not_the_voters() {
     }
 }
 
-/// An older release trusts the voters in a snapshot, so a joining node must not name any other node there.
-#[test]
-pub fn a_joining_node_sends_no_contacts_as_voters() {
-    let (mut lab, last) = with_a_lagging_member();
-    lab.join(id(4), &[2]);
-    lab.adjust(id(4), |config| config.log_keep_entries = 0);
-    lab.pass(4 * ELECTION);
-    lab.net.submit(id(4), Command::Compact { upto: last.index, parts: vec!["a".into()] });
-    lab.net.lose(|_, _, message| matches!(message.body, Body::Part { .. }));
-    lab.net.lost();
-    lab.join(id(5), &[4]);
-    lab.pass(4 * ELECTION);
-    let (_, _, message) = lab.net.lost().pop().expect("a part");
-    assert!(matches!(&message.body, Body::Part { epoch: sent, .. } if *sent == epoch(&[4])), "{message:?}");
-}
-
 #[test]
 pub fn the_contacts_in_a_stored_snapshot_are_not_the_voters() {
-    for (contacts, is_checkpoint) in
-        [(&[1][..], false), (&[1, 2, 3, 5], false), (&[1], true), (&[2, 3], true)]
-    {
+    // In the third case, the WAL does not show which list is right.
+    let initial = voters(&[1, 2, 3]);
+    for (contacts, is_checkpoint, expected) in [
+        (&[1][..], false, &initial),
+        (&[1, 2, 3, 5], false, &initial),
+        (&[1], true, &both(&[1], &[1, 2, 3])),
+        (&[2, 3], true, &initial),
+    ] {
         let (mut lab, last) = with_a_lagging_member();
         store(&mut lab, id(1), last, contacts, is_checkpoint);
         assert!(!decides_alone(&mut lab, id(1)), "{contacts:?}");
-        assert_eq!(*lab.log(id(1)).voters(), voters(&[1, 2, 3]), "{contacts:?}");
+        assert_eq!(lab.log(id(1)).voters(), expected, "{contacts:?}");
     }
 }
 
@@ -121,7 +110,7 @@ pub fn a_joining_node_with_a_snapshot_does_not_become_a_voter_by_listing_itself(
 pub fn an_initial_member_with_a_snapshot_ignores_another_list() {
     let (mut lab, last) = with_a_lagging_member();
     for node in [2, 3].map(id) {
-        lab.net.submit(node, Command::Compact { upto: last.index, parts: vec!["a".into()] });
+        lab.net.submit(node, Command::Compact { upto: last.index, state: "a".into() });
     }
     lab.net.lose(|_, _, _| false);
     lab.pass(4 * ELECTION);
@@ -168,7 +157,7 @@ pub fn a_node_that_adds_itself_sends_itself_no_invitation() {
     lab.pass(ELECTION / 10);
 
     forbid_messages_to_self(&mut lab);
-    lab.change_when_ready(id(4), &[1, 2, 3, 4]);
+    lab.change_voters(id(4), &[1, 2, 3, 4]);
     lab.net.send(leader, id(4), heartbeat);
     lab.pass(ELECTION / 10);
     assert_eq!(lab.status(id(4)).leader, Some(leader), "the stray heartbeat has arrived");
@@ -181,12 +170,12 @@ pub fn a_leader_that_installs_a_snapshot_does_not_nudge_itself() {
     let old_leader = lab.elect();
     let source = id(3 - old_leader.0);
     lab.propose_and_pass(old_leader, "a", ELECTION);
-    lab.compact(source, vec!["a".into()]);
+    lab.compact(source, "a");
     lab.pass(ELECTION);
     lab.crash(old_leader);
 
     // Node 3 becomes a candidate, stores its promise, and waits for the snapshot.
-    lab.allow(|from, _, body| from == 3 || !matches!(body, Body::Ask | Body::Part { .. }));
+    lab.allow(|from, _, body| from == 3 || !matches!(body, Body::PreVote | Body::Part { .. }));
     lab.start(id(3));
     for _ in 0..3_000 {
         if lab.status(id(3)).role == Role::Candidate {

@@ -24,6 +24,11 @@ pub(super) fn voters(ids: &[u64]) -> Voters {
     Voters::majority(ids.iter().copied().map(NodeId)).expect("distinct ids")
 }
 
+/// The quorums of a node that doubts its stored initial voters.
+pub(super) fn both(stored: &[u64], configured: &[u64]) -> Voters {
+    Voters::joint(voters(stored).incoming(), voters(configured).incoming()).expect("few voters")
+}
+
 /// The other two of nodes 1 to 3.
 pub(super) const fn others(than: NodeId) -> [NodeId; 2] {
     [id(than.0 % 3 + 1), id((than.0 + 1) % 3 + 1)]
@@ -82,17 +87,38 @@ impl Lab {
         batches.flat_map(|entries| entries.iter().filter_map(|entry| entry.payload.data().cloned())).collect()
     }
 
-    /// The state of an application whose snapshots have one chunk for each proposal.
-    pub(super) fn state(&self, id: NodeId) -> Vec<Bytes> {
+    /// The state of an application that concatenates all proposals.
+    pub(super) fn state(&self, id: NodeId) -> Bytes {
         let mut state = Vec::new();
         for event in self.events(id) {
             match event {
-                Event::Committed { entries, .. } => state.extend(entries.data().cloned()),
-                Event::Restore { snapshot } => state = snapshot.parts().to_vec(),
+                Event::Committed { entries, .. } => state.extend(entries.data().flatten()),
+                Event::Restore { snapshot } => state = snapshot.parts().concat(),
                 _ => {}
             }
         }
-        state
+        state.into()
+    }
+
+    /// Whether the node has requested a snapshot since its start, and has not got a later one.
+    pub(super) fn is_snapshot_requested(&self, id: NodeId) -> bool {
+        for event in self.events(id).iter().rev() {
+            match event {
+                Event::SnapshotNeeded { .. } => return true,
+                Event::Compacted { .. } | Event::Restore { .. } => return false,
+                _ => {}
+            }
+        }
+        false
+    }
+
+    /// Submits this state to the node if it has requested a snapshot, and removes the request from its events.
+    pub(super) fn compact_on_request(&mut self, id: NodeId, state: &'static [u8]) {
+        if !self.is_snapshot_requested(id) {
+            return;
+        }
+        self.events.entry(id).or_default().retain(|event| !matches!(event, Event::SnapshotNeeded { .. }));
+        self.compact(id, state);
     }
 
     pub(super) fn events(&self, id: NodeId) -> &[Event] {
@@ -107,6 +133,13 @@ impl Lab {
 
     pub(super) fn start(&mut self, id: NodeId) {
         self.net.start(id, self.configs[&id].clone()).expect("a valid node");
+    }
+
+    /// Starts a node, or restarts it, with this configuration.
+    pub(super) fn start_with(&mut self, config: Config) {
+        let id = config.id;
+        self.configs.insert(id, config);
+        self.restart(id);
     }
 
     pub(super) fn restart(&mut self, id: NodeId) {
@@ -144,17 +177,13 @@ impl Lab {
     }
 
     /// Takes a snapshot of all that the node has delivered.
-    pub(super) fn compact(&mut self, id: NodeId, parts: Vec<Bytes>) {
+    pub(super) fn compact(&mut self, id: NodeId, state: impl Into<Bytes>) {
         let upto = self.status(id).delivered;
-        self.net.submit(id, Command::Compact { upto, parts });
+        self.net.submit(id, Command::Compact { upto, state: state.into() });
     }
 
-    pub(super) fn change_when_ready(&mut self, id: NodeId, ids: &[u64]) -> Tag {
-        let now = self.net.now();
-        let tag = Tag(u64::MAX - now.as_nanos()); // far from those of `submit`
-        let log = self.net.node_mut(id).expect("a node that is up");
-        log.change_voters_when_ready(now, tag, voters(ids)).expect("few commands are outstanding");
-        tag
+    pub(super) fn change_voters(&mut self, id: NodeId, ids: &[u64]) -> Tag {
+        self.net.submit(id, Command::ChangeVoters(voters(ids)))
     }
 
     /// Lets time pass.

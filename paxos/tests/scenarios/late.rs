@@ -13,11 +13,12 @@ use super::{
 /// Long enough for some round trips, and for a heartbeat to announce a commit.
 const MOMENT: Duration = Duration::from_millis(100);
 
-/// Voters that keep no compacted entries. Node 3 has a long election timeout, so it stays a candidate while
+/// Voters that keep no compacted entries, and split a snapshot into single bytes. Node 3 has a long election timeout, so it stays a candidate while
 /// the others move on.
 fn cluster(ids: &[u64]) -> Lab {
     Lab::with(ids, ids, |config| {
         config.log_keep_entries = 0;
+        config.snapshot_part_bytes_max = 1;
         if config.id == id(3) {
             config.election_timeout = 6 * ELECTION;
         }
@@ -27,7 +28,7 @@ fn cluster(ids: &[u64]) -> Lab {
 /// Connects only these nodes. The first one is elected, since no other wins a pre-vote.
 fn elect_among(lab: &mut Lab, ids: &'static [u64]) {
     lab.allow(|from, to, body| {
-        ids.contains(&from) && ids.contains(&to) && (from == ids[0] || *body != Body::Ask)
+        ids.contains(&from) && ids.contains(&to) && (from == ids[0] || *body != Body::PreVote)
     });
     assert_eq!(lab.elect(), id(ids[0]));
 }
@@ -51,7 +52,7 @@ pub fn a_candidate_appends_no_replaced_entry_to_committed_ones() {
 
             for node in (1..=5).map(id) {
                 let case = format!("{node}, compacts: {compacts}, old request: {is_request_old}");
-                assert_eq!(lab.state(node), ["a", "chosen"], "{case}");
+                assert_eq!(lab.state(node), "achosen", "{case}");
             }
         }
     }
@@ -66,7 +67,7 @@ fn adopt_a_replaced_log(compacts: bool, is_request_old: bool) -> Lab {
 
     // Node 1 is cut off with two entries. The pre-vote shows node 3 that it is behind node 2.
     lab.allow(|from, to, body| {
-        matches!((from, to, body), (3, 2 | 4, Body::Ask) | (2 | 4, 3, Body::Answered { .. }))
+        matches!((from, to, body), (3, 2 | 4, Body::PreVote) | (2 | 4, 3, Body::PreVoted { .. }))
     });
     lab.propose(id(1), "never chosen");
     lab.propose(id(1), "never chosen either");
@@ -88,7 +89,7 @@ fn adopt_a_replaced_log(compacts: bool, is_request_old: bool) -> Lab {
     lab.allow(|from, to, body| matches!((from, to, body), (2, 3, Body::Fetched { .. } | Body::Part { .. })));
     lab.net.send(id(3), id(2), request_to_2);
     lab.pass(MOMENT);
-    assert_eq!(lab.state(id(3)), ["a", "chosen"]);
+    assert_eq!(lab.state(id(3)), "achosen");
     assert_eq!(lab.status(id(3)).role, Role::Candidate);
 
     lab.allow(move |from, to, body| match (from, to) {
@@ -114,14 +115,14 @@ pub fn a_candidate_adopts_only_the_log_that_was_promised() {
     let snapshot = lab.intercept(1, 3, |body| matches!(body, Body::Part { .. }));
 
     // Only node 1 gets the next entry. Node 3 promises node 2 a ballot.
-    lab.allow(|from, to, body| matches!((from, to, body), (2, 3, _) | (3, 2, Body::Answered { .. })));
+    lab.allow(|from, to, body| matches!((from, to, body), (2, 3, _) | (3, 2, Body::PreVoted { .. })));
     lab.propose(id(1), "never chosen");
     let promise = lab.intercept(3, 2, |body| matches!(body, Body::Promised { .. }));
     lab.net.pause(id(2));
 
     // Node 3 begins a higher ballot. The snapshot arrives, so it asks for what follows.
     let campaign = |from, to, body: &Body| {
-        matches!((from, to, body), (3, 1, _) | (1, 3, Body::Answered { .. } | Body::Promised { .. }))
+        matches!((from, to, body), (3, 1, _) | (1, 3, Body::PreVoted { .. } | Body::Promised { .. }))
     };
     lab.allow(campaign);
     lab.net.delay_disk(id(1), Duration::MAX);
@@ -148,7 +149,7 @@ pub fn a_candidate_adopts_only_the_log_that_was_promised() {
     lab.allow(|_, _, _| true);
     lab.pass(4 * ELECTION);
     for node in (1..=3).map(id) {
-        assert_eq!(lab.state(node), ["a", "chosen"], "{node}");
+        assert_eq!(lab.state(node), "achosen", "{node}");
     }
 }
 
@@ -163,7 +164,7 @@ pub fn a_node_never_mixes_the_chunks_of_two_snapshots() {
 
     // Node 1 loses power while it writes a snapshot, of which node 3 can have only the first chunk.
     lab.net.delay_disk(id(1), Duration::MAX);
-    lab.compact(id(1), vec!["a".into(), "b".into()]);
+    lab.compact(id(1), "ab");
     lab.allow(|_, _, body| !matches!(body, Body::Part { part: 1, .. }));
     lab.pass(2 * MOMENT);
     lab.crash(id(1));
@@ -173,8 +174,8 @@ pub fn a_node_never_mixes_the_chunks_of_two_snapshots() {
 
     elect_among(&mut lab, &[1, 2]);
     lab.pass(MOMENT);
-    lab.compact(id(1), vec!["b".into(), "a".into()]);
+    lab.compact(id(1), "ba");
     lab.allow(|_, _, _| true);
     lab.pass(4 * ELECTION);
-    assert_eq!(lab.state(id(3)), ["b", "a"]);
+    assert_eq!(lab.state(id(3)), "ba");
 }

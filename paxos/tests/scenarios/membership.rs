@@ -13,13 +13,24 @@ use super::{
 
 /// Submits a change, and returns its outcome. The cluster must commit while it waits, and afterwards.
 fn change(lab: &mut Lab, node: NodeId, ids: &[u64]) -> Option<&'static str> {
-    let change = lab.change_when_ready(node, ids);
+    let change = lab.change_voters(node, ids);
     for _ in 0..2 {
         lab.pass(3 * ELECTION);
         let proposal = lab.propose_and_pass(node, "b", 3 * ELECTION);
         assert_eq!(outcome(lab, node, proposal), Some("proposed"), "the cluster has stopped");
     }
     outcome(lab, node, change)
+}
+
+/// Submits a change to a leader, and runs until that has found the voters ready and appended the change.
+fn append_change(lab: &mut Lab, leader: NodeId, ids: &[u64]) {
+    let last = lab.status(leader).last;
+    lab.change_voters(leader, ids);
+
+    let deadline = lab.net.now() + ELECTION;
+    while lab.status(leader).last == last {
+        assert!(lab.net.next_step(deadline).is_some(), "the voters are not ready");
+    }
 }
 
 #[test]
@@ -32,18 +43,28 @@ pub fn a_change_to_nodes_that_are_down_is_rejected() {
     }
 }
 
-/// The plain command does not wait, so a node can be added first and started afterwards.
+/// The command in the rejection waits for the new voters like the first one.
 #[test]
-pub fn the_command_commits_before_the_new_voter_is_started() {
+pub fn a_rejected_change_can_be_submitted_again() {
     let mut lab = Lab::with(&[1], &[1], |_| {});
     lab.elect();
-    lab.net.submit(id(1), Command::ChangeVoters(voters(&[1, 2])));
-    lab.pass(20 * ELECTION);
-    assert!(lab.log(id(1)).voters().contains(id(2)));
+    let mut command = Command::ChangeVoters(voters(&[1, 2]));
+    for _ in 0..2 {
+        let change = lab.net.submit(id(1), command);
+        lab.pass(11 * ELECTION);
+        command = match lab.events(id(1)).iter().find(|event| event.tag() == Some(change)) {
+            Some(Event::Refused { command, refusal: Refusal::NotReady, .. }) => command.clone(),
+            other => panic!("node 2 has never run, but the change ends in {other:?}"),
+        };
+
+        let proposal = lab.propose_and_pass(id(1), "a", ELECTION);
+        assert_eq!(outcome(&lab, id(1), proposal), Some("proposed"), "the cluster has stopped");
+    }
+
     lab.join(id(2), &[1]);
-    lab.pass(10 * ELECTION);
-    let proposal = lab.propose_and_pass(id(2), "a", ELECTION);
-    assert_eq!(outcome(&lab, id(2), proposal), Some("proposed"));
+    let change = lab.net.submit(id(1), command);
+    lab.pass(5 * ELECTION);
+    assert_eq!(outcome(&lab, id(1), change), Some("proposed"));
 }
 
 /// The new leader has not yet noticed that the old one is down.
@@ -75,7 +96,7 @@ pub fn a_change_does_not_count_on_an_idle_node_whose_disk_hangs() {
         let nodes = [leader, others(leader)[0], others(leader)[1], id(4)];
         lab.propose_and_pass(leader, "a", 3 * ELECTION);
         lab.net.delay_disk(nodes[hung], Duration::MAX);
-        let change = lab.change_when_ready(nodes[asked], &[nodes[hung].0, nodes[other].0]);
+        let change = lab.change_voters(nodes[asked], &[nodes[hung].0, nodes[other].0]);
         lab.pass(11 * ELECTION);
         assert_eq!(outcome(&lab, nodes[asked], change), Some("refused"), "{hung}, asked at {asked}");
         assert!(lab.net.unsynced(nodes[hung]).count() < 10, "probes pile up");
@@ -84,22 +105,11 @@ pub fn a_change_does_not_count_on_an_idle_node_whose_disk_hangs() {
     }
 }
 
-/// A leader of version 0.1.1 does not respond to its follower's probe.
-#[test]
-pub fn a_leader_that_ignores_probes_is_ready_if_it_does_not_step_down() {
-    let (mut lab, leader) = Lab::with_leader(3);
-    let [follower, _] = others(leader);
-    lab.net.lose(move |_, to, message| to == leader && matches!(message.body, Body::Fetch { .. }));
-    lab.change_when_ready(follower, &[leader.0, follower.0]);
-    lab.pass(6 * ELECTION);
-    assert_eq!(*lab.log(follower).voters(), voters(&[leader.0, follower.0]));
-}
-
 #[test]
 pub fn a_leader_is_added_again_as_soon_as_it_reports_its_removal() {
     let (mut lab, leader) = Lab::with_leader(3);
     let [one, other] = others(leader);
-    let removal = lab.change_when_ready(leader, &[one.0, other.0]);
+    let removal = lab.change_voters(leader, &[one.0, other.0]);
     for _ in 0..300 {
         if outcome(&lab, leader, removal).is_none() {
             lab.pass(ELECTION / 300);
@@ -134,7 +144,7 @@ pub fn a_removed_node_that_returns_only_polls() {
     lab.pass(ELECTION);
     for node in stay {
         let upto = lab.status(node).delivered;
-        lab.net.submit(node, Command::Compact { upto, parts: vec!["a".into()] });
+        lab.net.submit(node, Command::Compact { upto, state: "a".into() });
     }
     let sent = Rc::new(Cell::new(0));
     let counter = Rc::clone(&sent);
@@ -154,7 +164,7 @@ pub fn a_removed_node_rejects_commands_immediately() {
     let (mut lab, removed) = Lab::with_leader(3);
     lab.pass(ELECTION);
     lab.net.lose(|_, _, message| matches!(message.body, Body::AskRead { .. }));
-    lab.net.submit(removed, Command::ChangeVoters(voters(&others(removed).map(|node| node.0))));
+    append_change(&mut lab, removed, &others(removed).map(|node| node.0));
     for is_restarted in [false, false, true] {
         if is_restarted {
             lab.adjust(removed, |config| config.joins = true);
@@ -187,7 +197,7 @@ pub fn a_change_waits_until_the_new_voters_have_the_log() {
     lab.pass(ELECTION);
     lab.net.delay(|_, _, _| Duration::from_millis(10)); // fetching takes 2.4 s
     lab.join(id(2), &[1]);
-    let change = lab.change_when_ready(id(1), &[1, 2]);
+    let change = lab.change_voters(id(1), &[1, 2]);
     lab.pass(2 * ELECTION);
     let proposal = lab.propose_and_pass(id(1), "b", ELECTION);
     assert_eq!(outcome(&lab, id(1), proposal), Some("proposed"), "the cluster has stopped");
@@ -225,8 +235,8 @@ pub fn the_only_voter_reads_committed_entries_that_are_not_on_its_disk() {
     let (mut lab, leader) = Lab::with_leader(3);
     let [only, _] = others(leader);
     lab.pass(ELECTION);
+    append_change(&mut lab, leader, &[only.0]);
     lab.net.delay_disk(only, 2 * ELECTION);
-    lab.net.submit(leader, Command::ChangeVoters(voters(&[only.0])));
     lab.pass(ELECTION / 10);
     let read = lab.net.submit(only, Command::Read);
     lab.pass(ELECTION);
@@ -244,7 +254,7 @@ pub fn a_forwarded_proposal_is_committed_or_rejected_during_a_change() {
         lab.pass(ELECTION);
         lab.net.delay(|_, _, _| Duration::from_millis(5));
         let ids = [follower.0, if stays { leader.0 } else { third.0 }];
-        lab.net.submit(leader, Command::ChangeVoters(voters(&ids)));
+        lab.change_voters(leader, &ids);
         lab.pass(Duration::from_millis(after));
         let tag = lab.propose_and_pass(follower, "a", 6 * ELECTION);
         let expected = if lab.applied(follower).is_empty() { "refused" } else { "proposed" };
@@ -263,7 +273,7 @@ pub fn a_former_leader_does_not_reject_proposals_that_it_has_appended() {
     let (from, to, forward) = lab.net.lost().pop().expect("the batch");
     lab.net.lose(|_, _, message| matches!(message.body, Body::Forwarded { .. }));
     lab.net.send(from, to, forward.clone());
-    lab.net.submit(leader, Command::ChangeVoters(voters(&[leader.0, follower.0])));
+    lab.change_voters(leader, &[leader.0, follower.0]);
     lab.pass(ELECTION / 10);
     assert_ne!(lab.status(leader).ballot, forward.ballot);
     lab.net.lose(|_, _, _| false);
@@ -284,7 +294,7 @@ pub fn an_overdue_batch_is_not_retransmitted_in_the_next_ballot() {
 
     let promised = |lab: &Lab| lab.net.disk(follower).expect("a known node").promised;
     let old_ballot = promised(&lab);
-    lab.net.submit(leader, Command::ChangeVoters(voters(&[1, 2, 3])));
+    lab.change_voters(leader, &[1, 2, 3]);
     let deadline = lab.net.now() + ELECTION;
     while promised(&lab) == old_ballot {
         assert!(lab.net.now() < deadline, "the change begins a ballot");
@@ -314,7 +324,7 @@ pub fn a_removal_on_a_healthy_network_leaves_no_proposal_unknown() {
             lab.net.delay_disk(leader, Duration::from_millis(5));
             lab.net.delay_disk(follower, sync);
 
-            lab.change_when_ready(leader, &ids);
+            lab.change_voters(leader, &ids);
             let mut tags = Vec::new();
             for _ in 0..100 {
                 tags.push(lab.propose(follower, "a"));
@@ -341,13 +351,14 @@ pub fn a_node_that_was_replaced_while_down_learns_of_it_while_its_replacement_le
         let stay = others(replaced);
         lab.crash(replaced);
         let leader = lab.elect();
-        lab.net.lose(|from, _, message| from != id(4) && matches!(message.body, Body::Ask | Body::Prepare));
-        lab.change_when_ready(leader, &[stay[0].0, stay[1].0, 4]);
+        lab.net
+            .lose(|from, _, message| from != id(4) && matches!(message.body, Body::PreVote | Body::Prepare));
+        lab.change_voters(leader, &[stay[0].0, stay[1].0, 4]);
         lab.pass(10 * ELECTION);
         if is_compacted {
             for node in stay {
                 let upto = lab.status(node).delivered;
-                lab.net.submit(node, Command::Compact { upto, parts: vec!["a".into()] });
+                lab.net.submit(node, Command::Compact { upto, state: "a".into() });
             }
         }
 
@@ -370,10 +381,10 @@ pub fn a_change_is_confirmed_only_once_its_own_epoch_is_durable() {
 
     // The joining node learns of a first change, and half a sync later of the one that makes it the voter.
     lab.net.delay_disk(new, Duration::from_secs(1));
-    lab.net.submit(old, Command::ChangeVoters(voters(&[1])));
+    lab.change_voters(old, &[1]);
     pass_until(&mut lab, |lab| lab.net.unsynced(new).next().is_some());
     lab.pass(Duration::from_millis(500));
-    let change = lab.net.submit(old, Command::ChangeVoters(voters(&[2])));
+    let change = lab.change_voters(old, &[2]);
     pass_until(&mut lab, |lab| outcome(lab, old, change) == Some("proposed"));
 
     lab.crash(old);
@@ -408,9 +419,9 @@ pub fn a_change_that_waits_behind_another_on_a_follower_ends_as_outdated() {
         }
         lab.pass(ELECTION);
 
-        lab.change_when_ready(follower, &[1, 2, 3, 8]);
+        lab.change_voters(follower, &[1, 2, 3, 8]);
         lab.pass(ELECTION / 100);
-        let second = lab.change_when_ready(follower, &[1, 2, 3]);
+        let second = lab.change_voters(follower, &[1, 2, 3]);
         lab.pass(6 * ELECTION);
 
         let end = lab.events(follower).iter().find(|event| event.tag() == Some(second));

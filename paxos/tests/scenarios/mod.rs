@@ -9,6 +9,7 @@ pub mod batches;
 pub mod compaction;
 pub mod failover;
 pub mod images;
+pub mod initial_voters;
 pub mod joining;
 mod lab;
 pub mod late;
@@ -131,7 +132,7 @@ pub fn a_removed_node_decides_nothing() {
     let stay: Vec<u64> = [1, 2, 3, 4].into_iter().filter(|node| *node != removed.0).collect();
     let leader = lab.leader().expect("a leader of the others");
     assert_ne!(leader, removed);
-    let change = lab.net.submit(leader, Command::ChangeVoters(voters(&stay)));
+    let change = lab.change_voters(leader, &stay);
     lab.pass(4 * ELECTION);
     assert_eq!(outcome(&lab, leader, change), Some("proposed"));
     let next = lab.elect();
@@ -172,14 +173,13 @@ pub fn compacted_entries_are_not_decided_again() {
     lab.propose(first, "a");
     lab.propose_and_pass(first, "b", ELECTION);
     for node in [1, 2, 3].map(id).into_iter().filter(|node| *node != behind) {
-        let parts = vec![Bytes::from_static(b"a"), Bytes::from_static(b"b")];
-        lab.net.submit(node, Command::Compact { upto: Index(2), parts });
+        lab.net.submit(node, Command::Compact { upto: Index(2), state: "ab".into() });
     }
     lab.pass(ELECTION);
 
     // The leader is gone, and of the others only the one behind can be elected.
     lab.crash(first);
-    lab.net.lose(move |from, _, message| from != behind && message.body == Body::Ask);
+    lab.net.lose(move |from, _, message| from != behind && message.body == Body::PreVote);
     lab.pass(6 * ELECTION);
     assert_eq!(lab.leader(), Some(behind));
     let restored = lab.events(behind).iter().any(|event| match event {
@@ -213,7 +213,7 @@ pub fn a_node_cut_off_from_the_leader_catches_up_through_others() {
 pub fn a_change_of_voters_is_the_last_entry_of_its_epoch() {
     let mut lab = Lab::with(&[1, 2, 3, 4, 5], &[1, 2, 3], |_| {});
     let leader = lab.elect();
-    let change = lab.net.submit(leader, Command::ChangeVoters(voters(&[3, 4, 5])));
+    let change = lab.change_voters(leader, &[3, 4, 5]);
     let after = lab.propose_and_pass(leader, "a", 10 * ELECTION);
     assert_eq!(outcome(&lab, leader, change), Some("proposed"));
     assert_eq!(outcome(&lab, leader, after), Some("proposed"));
@@ -232,7 +232,7 @@ pub fn the_new_voters_can_go_on_without_the_old_ones() {
     let mut lab = Lab::with(&[1, 2, 3, 4, 5, 6], &[1, 2, 3], |_| {});
     let leader = lab.elect();
     lab.propose_and_pass(leader, "a", 2 * ELECTION);
-    let change = lab.net.submit(leader, Command::ChangeVoters(voters(&[4, 5, 6])));
+    let change = lab.change_voters(leader, &[4, 5, 6]);
     while outcome(&lab, leader, change).is_none() {
         lab.pass(Duration::from_millis(1));
     }
@@ -255,7 +255,7 @@ pub fn a_joining_node_that_knows_only_the_leader_is_served() {
     let mut lab = Lab::with(&[1, 2, 3], &[1], |_| {});
     lab.crash(id(3));
     lab.elect();
-    lab.net.submit(id(1), Command::ChangeVoters(voters(&[1, 2, 3])));
+    lab.change_voters(id(1), &[1, 2, 3]);
     lab.pass(10 * ELECTION);
     let leader = lab.leader().expect("one and two are a quorum");
     lab.propose(leader, "a");
@@ -277,7 +277,7 @@ pub fn a_remaining_member_reads_the_writes_of_new_members() {
         lab.elect();
     }
     let stays = if lab.leader() == Some(id(1)) { id(2) } else { id(1) };
-    let change = lab.net.submit(stays, Command::ChangeVoters(voters(&[stays.0, 3, 4])));
+    let change = lab.change_voters(stays, &[stays.0, 3, 4]);
     while outcome(&lab, stays, change).is_none() {
         lab.pass(Duration::from_millis(1));
     }
@@ -300,7 +300,7 @@ pub fn a_joining_node_asks_the_member_that_it_is_given() {
     let mut lab = Lab::with(&[1, 2, 3], &[1], |_| {});
     lab.elect();
     for (from, to) in [(1, 2), (2, 3)] {
-        let change = lab.net.submit(id(from), Command::ChangeVoters(voters(&[to])));
+        let change = lab.change_voters(id(from), &[to]);
         lab.pass(10 * ELECTION);
         assert_eq!(outcome(&lab, id(from), change), Some("proposed"));
         lab.crash(id(from));
@@ -326,7 +326,7 @@ pub fn a_log_that_was_larger_has_capacity_after_a_restart() {
         }
         lab.pass(ELECTION);
         let upto = lab.status(id(1)).last.index;
-        lab.net.submit(id(1), Command::Compact { upto, parts: vec!["state".into()] });
+        lab.net.submit(id(1), Command::Compact { upto, state: "state".into() });
         lab.pass(ELECTION);
         lab.adjust(id(1), |config| config.log_bytes_max = log_bytes_max);
         lab.elect();
@@ -341,6 +341,7 @@ pub fn a_log_that_was_larger_has_capacity_after_a_restart() {
 pub fn a_full_log_has_capacity_after_its_snapshot() {
     let mut lab = Lab::with(&[1], &[1], |config| {
         config.log_bytes_max = 1_000;
+        config.snapshot_part_bytes_max = 4;
         config.snapshot_parts_max = 1;
     });
     lab.elect();
@@ -354,11 +355,11 @@ pub fn a_full_log_has_capacity_after_its_snapshot() {
     assert_eq!(propose(&mut lab, 800), Some("refused"));
     assert!(lab.log(id(1)).needs_snapshot());
     let upto = lab.status(id(1)).delivered;
-    lab.net.submit(id(1), Command::Compact { upto, parts: vec!["part".into(); 100] });
+    lab.net.submit(id(1), Command::Compact { upto, state: "part".repeat(100).into() });
     assert_eq!((propose(&mut lab, 1), propose(&mut lab, 800)), (Some("proposed"), Some("proposed")));
 }
 
-/// The application compacts its log only when `should_compact` says so.
+/// The application compacts its log only on request.
 #[test]
 pub fn a_log_that_is_compacted_on_request_rejects_no_proposal() {
     let mut lab = Lab::with(&[1], &[1], |config| config.log_bytes_max = 10_000);
@@ -367,10 +368,7 @@ pub fn a_log_that_is_compacted_on_request_rejects_no_proposal() {
         let tag = lab.net.submit(id(1), Command::Propose(vec![0; 100].into()));
         lab.pass(ELECTION);
         assert_eq!(outcome(&lab, id(1), tag), Some("proposed"));
-        if lab.log(id(1)).should_compact() {
-            let upto = lab.status(id(1)).delivered;
-            lab.net.submit(id(1), Command::Compact { upto, parts: vec!["state".into()] });
-        }
+        lab.compact_on_request(id(1), b"state");
     }
 }
 
@@ -378,13 +376,16 @@ pub fn a_log_that_is_compacted_on_request_rejects_no_proposal() {
 #[test]
 pub fn a_node_takes_snapshots_up_to_its_limit() {
     for (part_bytes, parts, takes) in [(1, 65_536, true), (20_000, 1, true), (10, 50, false)] {
-        let mut lab = Lab::with(&[1, 2, 3], &[1, 2, 3], |config| config.log_keep_entries = 0);
+        let mut lab = Lab::with(&[1, 2, 3], &[1, 2, 3], |config| {
+            config.log_keep_entries = 0;
+            config.snapshot_part_bytes_max = 10;
+        });
         lab.crash(id(3));
         let leader = lab.elect();
         lab.propose_and_pass(leader, "a", ELECTION);
         for node in [1, 2].map(id) {
             let upto = lab.status(node).delivered;
-            lab.net.submit(node, Command::Compact { upto, parts: vec!["ten bytes.".into(); 100] });
+            lab.net.submit(node, Command::Compact { upto, state: "ten bytes.".repeat(100).into() });
         }
         lab.pass(ELECTION);
         lab.adjust(id(3), |config| {
@@ -407,8 +408,8 @@ pub fn a_node_takes_snapshots_up_to_its_limit() {
 pub fn a_change_from_earlier_voters_is_rejected() {
     let mut lab = Lab::with(&[1, 2, 3, 4, 5], &[1, 2, 3], |_| {});
     let leader = lab.elect();
-    let first = lab.net.submit(leader, Command::ChangeVoters(voters(&[1, 2, 3, 4])));
-    let second = lab.net.submit(leader, Command::ChangeVoters(voters(&[1, 2, 3, 5])));
+    let first = lab.change_voters(leader, &[1, 2, 3, 4]);
+    let second = lab.change_voters(leader, &[1, 2, 3, 5]);
     let proposal = lab.propose_and_pass(leader, "a", 10 * ELECTION);
     let outcomes = [first, second, proposal].map(|tag| outcome(&lab, leader, tag));
     assert_eq!(outcomes, [Some("proposed"), Some("refused"), Some("proposed")]);
@@ -418,14 +419,16 @@ pub fn a_change_from_earlier_voters_is_rejected() {
 /// Reordered chunks are kept, instead of being requested again at the next heartbeat.
 #[test]
 pub fn overtaken_chunks_of_a_snapshot_are_kept() {
-    let mut lab = Lab::with(&[1, 2, 3], &[1, 2, 3], |config| config.log_keep_entries = 0);
+    let mut lab = Lab::with(&[1, 2, 3], &[1, 2, 3], |config| {
+        config.log_keep_entries = 0;
+        config.snapshot_part_bytes_max = 4;
+    });
     let leader = lab.elect();
     let behind = if leader == id(3) { id(2) } else { id(3) };
     lab.crash(behind);
     lab.propose_and_pass(leader, "a", ELECTION);
     for node in [1, 2, 3].map(id).into_iter().filter(|node| *node != behind) {
-        let parts = vec![Bytes::from_static(b"part"); 400];
-        lab.net.submit(node, Command::Compact { upto: Index(1), parts });
+        lab.compact(node, "part".repeat(400));
     }
     lab.pass(ELECTION);
     let mut rng = Rng::new(1);
@@ -443,7 +446,7 @@ pub fn a_snapshot_keeps_the_votes_above_it() {
     lab.propose(leader, "a");
     lab.propose_and_pass(leader, "b", ELECTION);
     for node in [1, 2, 3].map(id) {
-        lab.net.submit(node, Command::Compact { upto: Index(1), parts: vec![Bytes::from_static(b"a")] });
+        lab.net.submit(node, Command::Compact { upto: Index(1), state: "a".into() });
     }
     lab.pass(ELECTION / 10);
     for node in [1, 2, 3].map(id) {
@@ -508,7 +511,7 @@ fn five() -> Lab {
 
 /// Whether a node other than `candidate` looks for a leader.
 fn rivals(from: NodeId, message: &Message, candidate: u64) -> bool {
-    from != id(candidate) && message.body == Body::Ask
+    from != id(candidate) && message.body == Body::PreVote
 }
 
 /// Whether the message has entries after the first one.
@@ -521,8 +524,9 @@ fn is_later_entry(message: &Message) -> bool {
 #[test]
 pub fn a_vote_for_a_part_of_the_log_does_not_count() {
     let mut lab = five();
-    lab.net
-        .lose(|from, to, message| rivals(from, message, 1) || to.0 > 3 && !matches!(message.body, Body::Ask));
+    lab.net.lose(|from, to, message| {
+        rivals(from, message, 1) || to.0 > 3 && !matches!(message.body, Body::PreVote)
+    });
     assert_eq!(lab.elect(), id(1));
     for text in ["a", "b", "c"] {
         lab.propose(id(1), text);

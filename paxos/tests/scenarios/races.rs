@@ -11,7 +11,7 @@ use quorate_machine::{Durable, Machine, Outbox, Time};
 use quorate_paxos::{
     log::{
         Body, Command, Config, Counters, Entries, Entry, Epoch, Event, Index, Log, LogId, Message, Payload,
-        Role, Status, Vote,
+        Role, Vote,
     },
     synod::Ballot,
 };
@@ -21,7 +21,6 @@ use super::{
     lab::{ELECTION, Lab, id, voters},
     outcome,
 };
-use crate::notices::missing_range;
 
 /// The ballot that node 2 leads in most tests, and one of node 3 before it.
 const LEADER: Ballot = ballot(5, 2);
@@ -64,6 +63,10 @@ const fn fetch(after: u64) -> Body {
     Body::Fetch { after: Index(after), held: None }
 }
 
+const fn missing_range(after: u64, upto: u64) -> Body {
+    Body::MissingRange { after: Index(after), upto: Index(upto) }
+}
+
 /// A chunk of a snapshot that ends with an entry of ballot 5.2 at the index `last`.
 fn chunk(last: u64, part: u32, parts: u32) -> Body {
     let last = LogId { ballot: LEADER, index: Index(last) };
@@ -99,7 +102,7 @@ fn following() -> Lab {
 fn adopting() -> (Lab, Ballot) {
     let mut lab = started();
     lab.pass(2 * ELECTION);
-    receive(&mut lab, 2, LEADER, 0, Body::Answered { free: true });
+    receive(&mut lab, 2, LEADER, 0, Body::PreVoted { free: true });
     let own = lab.status(id(1)).ballot;
     let vote = Vote { epoch: Index::ZERO, ballot: LEADER };
     receive(&mut lab, 2, own, 0, Body::Promised { vote, last: Index(1) });
@@ -142,8 +145,8 @@ pub fn a_candidate_adopts_only_the_log_of_the_highest_vote() {
 /// Node 1 wins a pre-vote with the help of node 2, which has promised `seen`. Returns the new ballot.
 fn campaign(lab: &mut Lab, seen: Ballot) -> Ballot {
     lab.allow(|_, _, _| false);
-    lab.intercept(1, 2, |body| *body == Body::Ask);
-    receive(lab, 2, seen, 0, Body::Answered { free: true });
+    lab.intercept(1, 2, |body| *body == Body::PreVote);
+    receive(lab, 2, seen, 0, Body::PreVoted { free: true });
     lab.status(id(1)).ballot
 }
 
@@ -173,11 +176,8 @@ pub fn a_higher_vote_outranks_a_longer_log_with_later_entries() {
     receive(&mut lab, 2, second, 0, Body::Accepted { upto: Index(1) });
     assert_eq!(lab.status(id(1)).committed, Index(1));
 
-    let counters = lab.status(id(1)).counters;
-    assert_eq!(
-        counters,
-        Counters { leaderships: 2, abdications: 1, truncations: 1, nonsense: 1, ..counters }
-    );
+    let Counters { leaderships, abdications, truncations, nonsense, .. } = lab.status(id(1)).counters;
+    assert_eq!((leaderships, abdications, truncations, nonsense), (2, 1, 1, 1));
 }
 
 /// The example of a quorum read in `docs/design/log.md`. Node 1 has committed index 1.
@@ -274,15 +274,19 @@ pub fn forwarding_works_with_an_endless_election_timeout() {
     }
 }
 
-/// Delivers a message to a follower that has committed its only entry. Only the counters may change.
+type Counter = fn(&mut Counters) -> &mut u64;
+
+/// Delivers a message to a follower that has committed its only entry. Only this counter may change.
 #[track_caller]
-fn assert_only_counted(case: &str, from: u64, message: Message, counters: Counters) {
+fn assert_only_counted(case: &str, from: u64, message: Message, counter: Counter) {
     let mut lab = following();
     receive(&mut lab, 2, LEADER, 1, Body::Commit);
-    let before = lab.status(id(1));
+    let mut expected = lab.status(id(1));
+    expected.counters = Counters::default();
+    *counter(&mut expected.counters) = 1;
 
     exchange(&mut lab, from, message);
-    assert_eq!(lab.status(id(1)), Status { counters, ..before }, "{case}");
+    assert_eq!(lab.status(id(1)), expected, "{case}");
 }
 
 #[test]
@@ -296,7 +300,7 @@ pub fn an_invalid_message_changes_only_its_counter() {
     let prev = LogId::ZERO;
     let end = LogId { ballot: LEADER, index: Index::END.previous() };
 
-    let nonsense = Counters { nonsense: 1, ..Counters::default() };
+    let nonsense: Counter = |counters| &mut counters.nonsense;
     for (case, from, committed, body) in [
         ("an oversized entry", 2, 1, Body::Accept { prev, entries: large.clone(), found: Index(1) }),
         ("an entry at the last index", 2, 1, accept_after(end, LEADER)),
@@ -313,7 +317,7 @@ const FORWARDED: Body = Body::Forwarded { incarnation: 1, sequence: 1, first: No
 #[test]
 pub fn a_stale_message_changes_only_its_counter() {
     let forward = Body::Forward { incarnation: 1, sequence: 1, entries: entries(&[LEADER]) };
-    let stale = Counters { stale: 1, ..Counters::default() };
+    let stale: Counter = |counters| &mut counters.stale;
     for (case, promised, body) in [
         ("a prepare for a lower ballot", ballot(4, 3), Body::Prepare),
         ("a prepare for the ballot of another node", ballot(6, 2), Body::Prepare),
@@ -328,17 +332,16 @@ pub fn a_stale_message_changes_only_its_counter() {
 
 #[test]
 pub fn a_message_of_a_stranger_another_epoch_or_a_rival_changes_only_its_counter() {
-    let none = Counters::default();
-    let strangers = Counters { strangers: 1, ..none };
+    let strangers: Counter = |counters| &mut counters.strangers;
     assert_only_counted("a stranger's response", STRANGER, message(LEADER, 1, FORWARDED), strangers);
     assert_only_counted("a stranger's nudge", STRANGER, message(LEADER, 1, Body::Nudge), strangers);
 
-    let other_epochs = Counters { other_epochs: 1, ..none };
+    let other_epochs: Counter = |counters| &mut counters.other_epochs;
     assert_only_counted("a response of a later epoch", 3, in_a_later_epoch(LEADER, FORWARDED), other_epochs);
     assert_only_counted("a commit of a later epoch", 3, in_a_later_epoch(LEADER, Body::Commit), other_epochs);
 
     let prepare = message(ballot(6, 3), 1, Body::Prepare);
-    assert_only_counted("a prepare while the leader is alive", 3, prepare, Counters { sticky: 1, ..none });
+    assert_only_counted("a prepare while the leader is alive", 3, prepare, |counters| &mut counters.sticky);
 }
 
 /// Otherwise the node with the longest of the random timeouts would delay each failover.
@@ -347,8 +350,8 @@ pub fn a_follower_grants_a_pre_vote_once_its_leader_is_unresponsive_for_the_elec
     let mut lab = following();
     lab.pass(ELECTION / 100 * 98);
     for free in [false, true] {
-        let responses = exchange(&mut lab, 3, message(LEADER, 0, Body::Ask));
-        assert!(responses.contains(&Body::Answered { free }), "{responses:?}");
+        let responses = exchange(&mut lab, 3, message(LEADER, 0, Body::PreVote));
+        assert!(responses.contains(&Body::PreVoted { free }), "{responses:?}");
     }
 }
 
@@ -437,17 +440,19 @@ pub fn a_proposal_that_a_former_leader_has_not_replicated_ends_as_unknown_immedi
 
 #[test]
 pub fn a_compaction_waits_for_committed_entries_but_not_for_uncommitted_ones() {
-    let mut lab = Lab::with(&[1], &[1, 2, 3], |config| {
-        config.log_bytes_max = entries(&[Ballot::ZERO; 4]).bytes_bound();
-        config.batch_entries_max = 1;
-    });
-    let accept = Body::Accept { prev: LogId::ZERO, entries: entries(&[LEADER; 8]), found: Index::ZERO };
-    receive(&mut lab, 2, LEADER, 3, accept);
-    assert!(lab.log(id(1)).should_compact());
+    // With eight committed entries, no request comes while half of the log is about to be delivered.
+    for (committed, requested) in [(3, 3), (8, 7)] {
+        let mut lab = Lab::with(&[1], &[1, 2, 3], |config| {
+            config.log_bytes_max = entries(&[Ballot::ZERO; 4]).bytes_bound();
+            config.batch_entries_max = 1;
+        });
+        let accept = Body::Accept { prev: LogId::ZERO, entries: entries(&[LEADER; 8]), found: Index::ZERO };
+        receive(&mut lab, 2, LEADER, 1, accept);
+        receive(&mut lab, 2, LEADER, committed, Body::Commit);
 
-    lab.net.send(id(2), id(1), message(LEADER, 8, Body::Commit));
-    lab.net.next_event(ELECTION);
-    assert!(!lab.log(id(1)).should_compact(), "half of the log is about to be delivered");
+        let request = lab.events(id(1)).iter().find(|event| matches!(event, Event::SnapshotNeeded { .. }));
+        assert_eq!(request, Some(&Event::SnapshotNeeded { upto: Index(requested) }));
+    }
 }
 
 #[test]
@@ -471,7 +476,7 @@ pub fn a_candidate_retransmits_its_requests_and_compares_only_with_the_log_that_
 #[test]
 pub fn only_a_request_of_an_earlier_epoch_gets_a_response() {
     let mut lab = in_the_second_epoch();
-    assert_eq!(exchange(&mut lab, 3, message(LEADER, 0, Body::Ask)), [Body::Nudge]);
+    assert_eq!(exchange(&mut lab, 3, message(LEADER, 0, Body::PreVote)), [Body::Nudge]);
     assert_eq!(exchange(&mut lab, 3, message(LEADER, 0, Body::Nudge)), []);
 }
 
@@ -494,7 +499,7 @@ pub fn a_compaction_frees_the_voters_of_earlier_epochs() {
     let entries =
         changes.into_iter().map(|voters| Entry { ballot: LEADER, payload: Payload::Voters(voters) });
     receive(&mut lab, 2, LEADER, 2, Body::Fetched { prev: LogId::ZERO, entries: entries.collect() });
-    lab.compact(id(1), vec!["state".into()]);
+    lab.compact(id(1), "state");
     lab.pass(ELECTION / 100);
 
     // The lab has other references, in its events and its disk.
@@ -507,7 +512,7 @@ pub fn a_compaction_frees_the_voters_of_earlier_epochs() {
 #[test]
 pub fn a_waiting_change_does_not_affect_the_nudges_of_voters_and_strangers() {
     let mut lab = following();
-    lab.change_when_ready(id(1), &[1, 2, 3, 4]);
+    lab.change_voters(id(1), &[1, 2, 3, 4]);
 
     for (from, strangers) in [(4, 0), (STRANGER, 1)] {
         receive(&mut lab, from, LEADER, 0, Body::Nudge);
@@ -520,7 +525,7 @@ pub fn a_waiting_change_does_not_affect_the_nudges_of_voters_and_strangers() {
 /// Node 1 leads five voters, and has one entry that no other node has acknowledged.
 fn leading() -> (Lab, Ballot) {
     let mut lab = Lab::with(&[1, 2, 3], &[1, 2, 3, 4, 5], |_| {});
-    lab.allow(|from, _, body| from == 1 || *body != Body::Ask);
+    lab.allow(|from, _, body| from == 1 || *body != Body::PreVote);
     lab.elect();
     lab.pass(ELECTION);
 
@@ -560,7 +565,7 @@ pub fn the_digest_covers_commands_acknowledgements_and_transfers() {
     });
 
     assert_digest_covers("the voters of a waiting change", |lab, _, node| {
-        lab.change_when_ready(id(1), &[1, node]);
+        lab.change_voters(id(1), &[1, node]);
     });
 
     assert_digest_covers("the number of reads", |lab, _, node| {
@@ -581,8 +586,11 @@ pub fn the_digest_covers_commands_acknowledgements_and_transfers() {
     });
 
     assert_digest_covers("which voter has reached the new epoch", |lab, own, node| {
-        lab.net.submit(id(1), Command::ChangeVoters(voters(&[1, 2, 3, 4])));
+        lab.change_voters(id(1), &[1, 2, 3, 4]);
         lab.pass(ELECTION / 100);
+        for ready in [2, 3] {
+            receive(lab, ready, own, 0, fetched(&[]));
+        }
         let last = lab.status(id(1)).last;
         receive(lab, 2, own, 0, Body::Accepted { upto: last.index });
         receive(lab, 3, own, 0, Body::Accepted { upto: last.index });

@@ -5,7 +5,7 @@ use core::slice;
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use quorate_machine::{Rejected, Tag, Time};
+use quorate_machine::{Effect, Input, Machine as _, Outbox, Tag, Time};
 use quorate_paxos::log::{Command, Config, Event, Log, Payload, Refusal};
 
 /// What an entry takes besides its payload.
@@ -17,6 +17,8 @@ pub(super) struct Load {
     pub(super) config: Config,
     /// The commands without an outcome, except compactions.
     open: BTreeMap<Tag, Open>,
+    /// The event that each immediately rejected command must end in.
+    rejected: BTreeMap<Tag, Event>,
     /// When the node was last polled until it had no effect left.
     polled_at: Time,
 }
@@ -52,41 +54,34 @@ fn logged_bytes(log: &Log) -> usize {
 
 impl Load {
     pub(super) const fn new(config: Config) -> Self {
-        Self { config, open: BTreeMap::new(), polled_at: Time::ZERO }
+        Self { config, open: BTreeMap::new(), rejected: BTreeMap::new(), polled_at: Time::ZERO }
     }
 
     pub(super) fn is_idle(&self) -> bool {
         self.open.is_empty()
     }
 
-    /// Checks the response to a command. Returns its tag if it is accepted.
-    pub(super) fn on_submit(
-        &mut self,
-        log: &Log,
-        now: Time,
-        command: &Command,
-        result: Result<Tag, Rejected<Command, Refusal>>,
-    ) -> Option<Tag> {
+    pub(super) fn on_accepted(&mut self, now: Time, tag: Tag, command: &Command) {
+        let bytes = bytes_of(command);
+        assert!(self.invalidity(command, bytes).is_none() && self.has_slot(), "{command:?} is accepted");
+
+        let expires_at = now + self.config.outcome_timeout;
+        let is_change = matches!(command, Command::ChangeVoters(_));
+        self.open.insert(tag, Open { bytes, expires_at, is_change });
+    }
+
+    pub(super) fn on_rejected(&mut self, log: &Log, tag: Tag, command: &Command) {
         let bytes = bytes_of(command);
         let invalid = self.invalidity(command, bytes);
-        let has_slot = self.open.len() < self.config.outstanding_max;
+        let is_due = invalid.is_some() || !self.has_slot() || self.lacks_bytes(log, bytes);
+        assert!(is_due, "a node with capacity rejects {command:?}: {:?}", log.status());
 
-        match result {
-            Ok(tag) => {
-                assert!(invalid.is_none() && has_slot, "{command:?} is accepted");
-                let expires_at = now + self.config.outcome_timeout;
-                let is_change = matches!(command, Command::ChangeVoters(_));
-                self.open.insert(tag, Open { bytes, expires_at, is_change });
-                Some(tag)
-            }
-            Err(rejected) => {
-                assert_eq!(rejected.command, *command, "another command is returned");
-                assert_eq!(rejected.reason, invalid.unwrap_or(Refusal::Busy));
-                let is_due = invalid.is_some() || !has_slot || self.lacks_bytes(log, bytes);
-                assert!(is_due, "a node with capacity rejects {command:?}: {:?}", log.status());
-                None
-            }
-        }
+        let refusal = invalid.unwrap_or(Refusal::Busy);
+        self.rejected.insert(tag, Event::Refused { tag, command: command.clone(), refusal });
+    }
+
+    fn has_slot(&self) -> bool {
+        self.open.len() < self.config.outstanding_max
     }
 
     /// Why even an idle node with an empty log must reject this command.
@@ -112,6 +107,9 @@ impl Load {
     }
 
     pub(super) fn on_outcome(&mut self, tag: Tag, event: &Event) {
+        if let Some(expected) = self.rejected.remove(&tag) {
+            assert_eq!(*event, expected);
+        }
         let Some(open) = self.open.remove(&tag) else { return };
 
         // The timeout of a membership change begins again when its voters are ready.
@@ -126,6 +124,7 @@ impl Load {
 
         let status = log.status();
         assert_eq!(status.outstanding, self.open.len(), "a node miscounts its commands: {status:?}");
+        assert!(self.rejected.is_empty(), "a rejection is not reported");
     }
 
     /// A copy of an idle node must accept a proposal that fills its log exactly, and reject a longer one. Returns
@@ -139,7 +138,12 @@ impl Load {
         }
 
         let mut copy = log.clone();
-        let mut accepts = |length| copy.propose(now, Tag(u64::MAX), vec![0; length].into()).is_ok();
+        let mut accepts = |length| {
+            let mut out = Outbox::new();
+            let command = Command::Propose(vec![0; length].into());
+            copy.step(now, Input::Submit { tag: Tag(u64::MAX), command }, &mut out);
+            !out.effects().iter().any(|effect| matches!(effect, Effect::Emit(Event::Refused { .. })))
+        };
         assert!(!accepts(length + 1), "a node overfills its log: {:?}", log.status());
         assert!(accepts(length), "a node has lost capacity: {:?}", log.status());
         true

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use quorate_paxos::log::{Body, Event, LogId, Refusal, Role, Status, Vote};
+use quorate_paxos::log::{Body, Event, Index, LogId, Refusal, Role, Status, Vote};
 
 use super::{network::Envelope, node::Node};
 
@@ -16,10 +16,12 @@ const CHANGED: &str = "completes a change";
 const FILLED: &str = "has exactly the free bytes that it should have";
 const IMPORTED: &str = "fetches the state of a bootstrap";
 const REGROWN: &str = "completes a command after it has joined a bootstrapped cluster";
+const IN_DOUBT: &str = "completes a command while it doubts its initial voters";
+const CONFIRMED: &str = "completes a command while it ignores an edited list";
 
 /// The situations that the runs with all inputs must reach.
-pub(super) const OF_INPUTS: [&str; 7] =
-    [KEEPALIVE, EMPTY_STATE, NOT_READY, CHANGED, FILLED, IMPORTED, REGROWN];
+pub(super) const OF_INPUTS: [&str; 9] =
+    [KEEPALIVE, EMPTY_STATE, NOT_READY, CHANGED, FILLED, IMPORTED, REGROWN, IN_DOUBT, CONFIRMED];
 
 /// A node has been notified of a partial message.
 pub(super) fn count_keepalive(coverage: &mut Coverage, responds: bool) {
@@ -35,7 +37,12 @@ pub(super) fn count_filled(coverage: &mut Coverage) {
 pub(super) fn count_event(coverage: &mut Coverage, node: &Node, event: &Event, imported: Option<LogId>) {
     let has_joined = imported.is_some() && node.load.config.joins;
     let restored = if let Event::Restore { snapshot } = event { Some(snapshot.last) } else { None };
+    let log = node.log.machine();
+    let completes_at_first = matches!(event, Event::Proposed { .. }) && log.status().epoch == Index::ZERO;
+    let is_in_doubt = log.voters().is_joint();
     let situations = [
+        (IN_DOUBT, completes_at_first && is_in_doubt),
+        (CONFIRMED, completes_at_first && !is_in_doubt && *log.voters() != node.load.config.voters),
         (IMPORTED, has_joined && restored == imported),
         (REGROWN, has_joined && matches!(event, Event::Proposed { .. })),
         (EMPTY_STATE, matches!(event, Event::Restore { snapshot } if snapshot.bytes() == 0)),

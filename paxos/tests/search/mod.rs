@@ -6,7 +6,6 @@
 //! and writes, and then every command must end.
 //!
 //! The search omits persistent applications and partial partitions.
-#![allow(deprecated, reason = "`Command::ChangeVoters` changes the voters at the worst moments")]
 #![expect(clippy::wildcard_enum_match_arm, reason = "most kinds need no special treatment")]
 
 mod capacity;

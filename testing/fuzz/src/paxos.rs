@@ -16,6 +16,7 @@ use crate::{
 /// Runs the script of a [`crate::cluster`], and also checks that:
 ///
 /// - entries are delivered in order and only when they are durable, and the committed index never decreases;
+/// - a snapshot is requested for exactly the delivered entries;
 /// - a promise is durable before it is sent;
 /// - messages, records and outstanding commands stay within their limits.
 pub fn log(data: &[u8]) {
@@ -35,13 +36,13 @@ pub enum Action {
     Compact {
         /// How many of the delivered entries it lacks.
         behind: u8,
-        /// The number of its chunks.
+        /// Its size, in chunks.
         chunks: u8,
     },
-    /// Changes the voters to this set of nodes, when they are ready.
-    ChangeVotersWhenReady(u8),
-    /// Changes the voters to this set of nodes immediately.
+    /// Changes the voters to this set of nodes.
     ChangeVoters(u8),
+    /// Changes the voters to a joint quorum of the current ones and this set of nodes.
+    JoinVoters(u8),
 }
 
 struct Caller {
@@ -93,16 +94,13 @@ impl Member for Caller {
             Action::Read => Command::Read,
             Action::Compact { behind, chunks } => {
                 let upto = Index(self.delivered.0.saturating_sub(behind.into()));
-                Command::Compact { upto, parts: vec![payload(20_u8); chunks.into()] }
+                Command::Compact { upto, state: payload(24_u8).repeat(chunks.into()).into() }
             }
-            Action::ChangeVotersWhenReady(set) => {
-                if let Err((command, refusal)) = log.change_voters_when_ready(now, tag, voters(set)) {
-                    out.emit(Event::Refused { tag, command, refusal });
-                }
-                return;
-            }
-            #[expect(deprecated, reason = "the released command must keep working")]
             Action::ChangeVoters(set) => Command::ChangeVoters(voters(set)),
+            Action::JoinVoters(set) => match Voters::joint(log.voters().incoming(), voters(set).incoming()) {
+                Ok(joint) => Command::ChangeVoters(joint),
+                Err(_) => Command::ChangeVoters(voters(set)), // a forged message has set many voters
+            },
         };
         log.step(now, Input::Submit { tag, command }, out);
     }
@@ -151,6 +149,9 @@ impl Protocol for Caller {
             Effect::Emit(Event::Restore { snapshot }) => {
                 assert!(snapshot.last.index > self.delivered, "an old snapshot");
                 self.delivered = snapshot.last.index;
+            }
+            Effect::Emit(Event::SnapshotNeeded { upto }) => {
+                assert_eq!(*upto, self.delivered, "not the application's state");
             }
             Effect::Emit(_) => {}
         }

@@ -1,7 +1,5 @@
 //! The Paxos log, which is compacted while a node is down, and the registers.
 
-use alloc::vec;
-
 use quorate_machine::{Durable, NodeId, Time};
 use quorate_paxos::{
     Voters,
@@ -37,7 +35,12 @@ impl Application for Writer {
 
     fn start(id: NodeId, image: Image<Self>, seed: u64, now: Time) -> Log {
         let defaults = log::Config::new(id, Voters::majority(IDS).unwrap());
-        let config = log::Config { log_bytes_max: 1_500, log_keep_entries: 4, ..defaults };
+        let config = log::Config {
+            log_bytes_max: 1_500,
+            log_keep_entries: 4,
+            snapshot_part_bytes_max: 16,
+            ..defaults
+        };
         Log::recover(config, image, seed, now).unwrap()
     }
 
@@ -56,7 +59,7 @@ impl Application for Writer {
     fn react(&mut self, event: log::Event) -> Option<log::Command> {
         match event {
             log::Event::Committed { first, .. } if first.0 % 4 == 0 => {
-                Some(log::Command::Compact { upto: first, parts: vec![payload(first.0); 3] })
+                Some(log::Command::Compact { upto: first, state: payload(first.0).repeat(3).into() })
             }
             _ => None,
         }

@@ -27,7 +27,7 @@ impl OnPaxos {
         match chore {
             Chore::Compact => {
                 let (upto, state) = self.logs.snapshot(id);
-                vec![Command::Compact { upto: Index(upto), parts: vec![state] }]
+                vec![Command::Compact { upto: Index(upto), state }]
             }
             Chore::ChangeMembers => self.changes(),
             Chore::Elect => Vec::new(),
@@ -35,7 +35,6 @@ impl OnPaxos {
     }
 
     /// The changes to two or three consecutive nodes.
-    #[allow(deprecated, reason = "it can halt the cluster while nodes are down, but must be safe")]
     fn changes(&self) -> Vec<Command> {
         let mut commands = Vec::new();
         for first in 0..self.nodes() {

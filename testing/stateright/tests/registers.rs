@@ -100,7 +100,7 @@ impl App for Swaps {
                 self.history.complete(tag, Err(Register { version, value }));
             }
             Event::Refused { tag, .. } => self.history.reject(tag),
-            Event::Unknown { .. } => {}
+            _ => {}
         }
     }
 

@@ -17,14 +17,6 @@ macro_rules! shared_methods {
             Command::Read
         }
 
-        fn compaction(upto: u64, parts: Vec<Bytes>) -> Command {
-            Command::Compact { upto: Index(upto), parts }
-        }
-
-        fn wants_snapshot(&self) -> bool {
-            self.should_compact()
-        }
-
         fn meaning(event: &Event) -> Meaning {
             match event {
                 Event::Committed { first, entries } => {
@@ -62,7 +54,7 @@ mod server;
 use core::{fmt::Debug, marker::PhantomData, time::Duration};
 
 use bytes::Bytes;
-use quorate_machine::{Durable, NodeId, OutboxOf, Rng, Tag, Time};
+use quorate_machine::{Durable, EffectOf, NodeId, OutboxOf, Rng, Tag, Time};
 use quorate_sim::{
     Bandwidth, Bounds, Endurance, Invariant, Marks, NodeSet, Plan, Step, Subject, View, generate,
 };
@@ -106,7 +98,8 @@ pub trait Log:
     /// all.
     fn add_voter(&mut self, now: Time, tag: Tag, out: &mut OutboxOf<Self>);
 
-    fn wants_snapshot(&self) -> bool;
+    /// Whether to take a snapshot, after a step with these effects.
+    fn wants_snapshot(&self, effects: &[EffectOf<Self>]) -> bool;
 
     fn progress(&self) -> Progress;
 

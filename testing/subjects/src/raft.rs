@@ -55,6 +55,10 @@ mod api {
         view.nodes().iter().filter(|node| is_in(node.id())).count() > view.nodes().len() / 2
     }
 
+    pub(super) const fn compaction(upto: Index, parts: Vec<bytes::Bytes>) -> Command {
+        Command::Compact { upto, parts }
+    }
+
     pub(super) const fn uses_leases(_: &quorate_sim::Plan) -> bool {
         false
     }

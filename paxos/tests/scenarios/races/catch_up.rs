@@ -10,14 +10,13 @@ use super::{
         outcome,
     },
     EARLIER, LEADER, accept_after, ballot, chunk, entries, exchange, fetch, fetched, following,
-    in_a_later_epoch, in_the_second_epoch, message, receive, snapshot, started,
+    in_a_later_epoch, in_the_second_epoch, message, missing_range, receive, snapshot, started,
 };
-use crate::notices::{fetch_with_ranges, missing_range, readiness_probe, unknown_notice};
 
 #[test]
 pub fn a_snapshot_of_entries_that_are_not_delivered_is_rejected() {
     let mut lab = following();
-    let tag = lab.net.submit(id(1), Command::Compact { upto: Index(1), parts: vec!["state".into()] });
+    let tag = lab.net.submit(id(1), Command::Compact { upto: Index(1), state: "state".into() });
     lab.pass(ELECTION / 100);
     assert_eq!(outcome(&lab, id(1), tag), Some("refused"));
 }
@@ -56,7 +55,7 @@ pub fn a_transfer_that_has_waited_for_its_snapshot_needs_no_second_request() {
 
     lab.allow(|_, _, _| false);
     lab.net.delay_disk(id(1), ELECTION / 10);
-    lab.compact(id(1), vec!["a".into()]);
+    lab.compact(id(1), "a");
     receive(&mut lab, 3, LEADER, 0, fetch(0));
     lab.pass(ELECTION / 2);
     assert!(lab.net.lost().iter().any(|(_, _, message)| matches!(message.body, Body::Part { .. })));
@@ -73,7 +72,7 @@ pub fn a_transfer_that_has_waited_for_its_snapshot_also_waits_for_the_epoch() {
 
     lab.allow(|_, _, _| false);
     lab.net.delay_disk(id(1), ELECTION / 10);
-    lab.compact(id(1), vec!["a".into()]);
+    lab.compact(id(1), "a");
     receive(&mut lab, 3, LEADER, 0, fetch(0));
     lab.pass(ELECTION / 20);
     receive(&mut lab, 2, LEADER, 2, Body::Commit);
@@ -95,15 +94,14 @@ pub fn an_early_accept_is_written_once_the_missing_one_arrives() {
     assert_eq!(lab.status(id(1)).committed, Index(3));
 }
 
-/// A follower that reports ranges marks its fetch. Those of earlier releases do neither.
+/// A follower that reports its ranges says so in its fetch.
 #[test]
-pub fn a_leader_resends_for_a_range_or_for_a_fetch_without_the_mark() {
+pub fn a_leader_resends_for_a_range_or_for_a_plain_fetch() {
     let after = Index(1);
     for (case, body, is_resent) in [
         ("a missing range", missing_range(after.0, 9), true),
-        ("an unknown notice", unknown_notice(after.0, 9), false),
-        ("a fetch with the mark", fetch_with_ranges(after.0), false),
-        ("a fetch without the mark", fetch(after.0), true),
+        ("a fetch with ranges", Body::FetchWithRanges { after }, false),
+        ("a plain fetch", fetch(after.0), true),
     ] {
         let (mut lab, leader) = Lab::with_leader(3);
         while lab.status(leader).committed < after {
@@ -152,8 +150,13 @@ pub fn a_full_log_fetches_nothing() {
     lab.pass(ELECTION / 10);
 
     assert_eq!(lab.status(id(1)).last.index, Index(5));
-    assert!(!lab.log(id(1)).should_compact(), "it has delivered nothing");
-    assert!(!lab.net.lost().iter().any(|(_, _, message)| matches!(message.body, Body::Fetch { .. })));
+    assert!(!lab.is_snapshot_requested(id(1)), "it has delivered nothing");
+    assert!(
+        !lab.net
+            .lost()
+            .iter()
+            .any(|(_, _, message)| matches!(message.body, Body::Fetch { .. } | Body::FetchWithRanges { .. }))
+    );
 }
 
 /// Its uncommitted entry is known to match only the log of its leader, node 2.
@@ -164,8 +167,8 @@ pub fn a_follower_responds_once_and_fetches_only_what_it_lacks() {
 
     for (case, from, request, response) in [
         ("the leader's prepare", 2, Body::Prepare, Some(promise)),
-        ("the leader's pre-vote", 2, Body::Ask, Some(Body::Answered { free: true })),
-        ("another node's pre-vote", 3, Body::Ask, Some(Body::Answered { free: false })),
+        ("the leader's pre-vote", 2, Body::PreVote, Some(Body::PreVoted { free: true })),
+        ("another node's pre-vote", 3, Body::PreVote, Some(Body::PreVoted { free: false })),
         ("a matching accept", 2, after_entry_of(EARLIER), Some(Body::Accepted { upto: Index(2) })),
         ("a conflicting accept", 2, after_entry_of(LEADER), Some(fetch(1))),
         ("the fetch of a node that is ahead", 3, fetch(9), None),
@@ -174,7 +177,7 @@ pub fn a_follower_responds_once_and_fetches_only_what_it_lacks() {
         assert_eq!(sent, response.as_slice(), "{case}");
     }
 
-    let probe = in_a_later_epoch(LEADER, readiness_probe(9));
+    let probe = in_a_later_epoch(LEADER, Body::Probe { target: Index(9) });
     assert_eq!(exchange(&mut following(), 3, probe), [fetch(0)], "a probe from a later epoch");
 }
 
@@ -265,7 +268,7 @@ pub fn a_full_log_reports_a_gap_until_it_has_rejected_entries() {
 
     lab.allow(|_, _, _| false);
     receive(&mut lab, 2, LEADER, 3, accept_after(LogId { ballot: LEADER, index: Index(4) }, LEADER));
-    let report = lab.intercept(1, 2, |body| matches!(body, Body::AnsweredRead { .. }));
+    let report = lab.intercept(1, 2, |body| matches!(body, Body::MissingRange { .. }));
     assert_eq!(report.body, missing_range(3, 4), "only the entry 4 is missing");
 }
 
@@ -282,9 +285,12 @@ pub fn an_accept_that_overlaps_with_the_snapshot_extends_the_log() {
 #[test]
 pub fn a_response_to_a_resumed_transfer_ends_where_the_first_one_would() {
     let [first, resumed] = [0, 3].map(|chunks| {
-        let mut lab = Lab::with(&[1], &[1, 2, 3], |config| config.log_keep_entries = 0);
+        let mut lab = Lab::with(&[1], &[1, 2, 3], |config| {
+            config.log_keep_entries = 0;
+            config.snapshot_part_bytes_max = 5;
+        });
         receive(&mut lab, 2, LEADER, 1, fetched(&[EARLIER]));
-        lab.compact(id(1), vec!["chunk".into(); 100]);
+        lab.compact(id(1), "chunk".repeat(100));
         lab.pass(ELECTION / 100);
 
         let held = Some((lab.status(id(1)).snapshot, chunks));

@@ -18,6 +18,7 @@ impl Cluster<'_> {
         let state = self.dice.bytes().repeat(self.dice.pick(&[0, 1, self.shape.chunks]));
 
         self.shape.voters = 1;
+        self.shape.edits_lists = false;
         let config = self.shape.config(NodeId(1), &mut self.dice);
         let mut disk = Image::default();
         for record in config.bootstrap(last, state.clone()).expect("a valid start") {

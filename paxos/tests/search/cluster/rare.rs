@@ -4,10 +4,7 @@ use bytes::Bytes;
 use quorate_machine::NodeId;
 use quorate_paxos::log::{Command, Index};
 
-use super::{
-    super::{coverage, settings::CHUNK_BYTES},
-    Cluster,
-};
+use super::{super::coverage, Cluster};
 
 /// More than any proposal may have.
 static ZEROS: [u8; 2 << 20] = [0; 2 << 20];
@@ -19,9 +16,13 @@ impl Cluster<'_> {
             0..6 => self.propose_list(at),
             6..8 => self.propose_at_limit(at),
             8..10 => self.compact_wrongly(at),
-            10 => self.nodes[at].compact_all(self.dice.pick(&[0, 0, 1]), &mut self.dice),
+            10 => {
+                let node = &mut self.nodes[at];
+                node.compact(node.applied, self.dice.pick(&[0, 0, 1]), &mut self.dice);
+            }
             11..40 => self.receive_partial(at),
             40 if self.dice.hits(40) => self.lose_majority(),
+            41..50 => self.nodes[at].requested = None,
             _ => {}
         }
     }
@@ -43,16 +44,8 @@ impl Cluster<'_> {
     fn compact_wrongly(&mut self, at: usize) {
         let node = &mut self.nodes[at];
         let status = node.log.machine().status();
-        let chunk = self.dice.bytes();
-        let (upto, parts) = match self.dice.below(5) {
-            0 => (status.delivered.next(), vec![chunk]),
-            1 => (status.snapshot.index, vec![chunk]),
-            2 => (Index(u64::MAX), vec![chunk]),
-            3 => (status.delivered, Vec::new()),
-            _ => (status.delivered, vec![chunk, Bytes::from_static(&ZEROS[..=CHUNK_BYTES])]),
-        };
-
-        let tag = node.log.submit(node.now, Command::Compact { upto, parts });
+        let upto = self.dice.pick(&[status.delivered.next(), status.snapshot.index, Index(u64::MAX)]);
+        let tag = node.log.submit(node.now, Command::Compact { upto, state: self.dice.bytes() });
         node.invalid.insert(tag);
     }
 

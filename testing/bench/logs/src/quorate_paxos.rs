@@ -28,7 +28,7 @@ mod api {
     }
     pub(super) use wrap;
 
-    pub(super) fn compact(upto: Index, state: Bytes) -> Command {
-        Command::Compact { upto, parts: vec![state] }
+    pub(super) const fn compact(upto: Index, state: Bytes) -> Command {
+        Command::Compact { upto, state }
     }
 }

@@ -93,8 +93,8 @@ pub(crate) fn paxos() -> Vec<Vec<u8>> {
         3..6 => Action::ProposeAll(below(rng, 8)),
         6 => Action::Read,
         7..10 => Action::Compact { behind: below(rng, 2), chunks: 1 + below(rng, 8) },
-        10 => Action::ChangeVotersWhenReady(below(rng, 32)),
-        _ => Action::ChangeVoters(below(rng, 8)),
+        10 => Action::ChangeVoters(below(rng, 32)),
+        _ => Action::JoinVoters(below(rng, 8)),
     })
 }
 

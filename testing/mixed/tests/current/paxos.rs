@@ -3,15 +3,14 @@
 use quorate_machine as lab;
 use quorate_paxos::{
     Durable, NodeId, Tag, Time, Voters,
-    log::{Command, Config, Event, Image, Index, Log, Role},
+    log::{Command, Config, Event, Image, Index, Log, Message, Role},
 };
 
-use super::driver::Adapter;
+use super::driver::{Adapter, decode};
 use crate::{
     messages::Description,
     node::{Report, Request, Start, Status},
-    released,
-    settings::{CHUNK_BYTES, PROPOSAL_BYTES_MAX, Protocol},
+    settings::{CHUNK_BYTES, PROPOSAL_BYTES_MAX},
 };
 
 impl Adapter for Log {
@@ -32,20 +31,17 @@ impl Adapter for Log {
         Self::recover(config, image, seed, now).expect("the node must start")
     }
 
-    fn command(&mut self, now: Time, tag: Tag, request: Request) -> Option<Command> {
+    fn command(&mut self, _: Time, _: Tag, request: Request) -> Option<Command> {
         match request {
             Request::Write(list) => Some(Command::ProposeAll(list.into_iter().map(Into::into).collect())),
             Request::Read => Some(Command::Read),
             Request::Compact { upto, state } => {
-                let parts = state.chunks(CHUNK_BYTES).map(|chunk| chunk.to_vec().into()).collect();
-                Some(Command::Compact { upto: Index(upto), parts })
+                Some(Command::Compact { upto: Index(upto), state: state.into() })
             }
             Request::Change { id, to } => {
                 let ids = self.summary().voters_after(id, to);
                 let voters = Voters::majority(ids.iter().map(|id| NodeId(id.0))).ok()?;
-                // A change that is rejected here has no outcome, so its client times out.
-                let _ = self.change_voters_when_ready(now, tag, voters);
-                None
+                Some(Command::ChangeVoters(voters))
             }
             Request::Transfer(_) => unreachable!("the Paxos log has no leadership transfer"),
         }
@@ -60,6 +56,7 @@ impl Adapter for Log {
             Event::Restore { snapshot } => {
                 Report::Restore { upto: snapshot.last.index.0, state: snapshot.parts().concat() }
             }
+            Event::SnapshotNeeded { upto } => Report::SnapshotNeeded { upto: upto.0 },
             Event::Refused { tag, .. } => Report::Rejected(lab::Tag(tag.0)),
             Event::Unknown { tag } => Report::Unknown(lab::Tag(tag.0)),
             other => Report::Succeeded(lab::Tag(other.tag()?.0)),
@@ -77,13 +74,9 @@ impl Adapter for Log {
             ..Status::default()
         }
     }
-
-    fn snapshot_due(&self) -> Option<u64> {
-        self.should_compact().then(|| self.status().delivered.0)
-    }
 }
 
-/// The current code has the release's type of message.
 pub fn describe(bytes: &[u8]) -> Description {
-    released::describe(Protocol::Paxos, bytes)
+    let Message { epoch, ballot, committed, body } = decode(bytes);
+    Description { header: format!("{:?}", (epoch, ballot, committed)), body: format!("{body:?}") }
 }

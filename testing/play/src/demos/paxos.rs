@@ -106,9 +106,9 @@ impl Demo for PaxosDemo {
 
     fn label(Message { ballot, body, .. }: &Message) -> Label {
         let (kind, text) = match body {
-            Body::Ask => (MessageKind::Request, "Pre-vote request.".to_owned()),
-            Body::Answered { free: true } => (MessageKind::Accept, "Pre-vote granted.".to_owned()),
-            Body::Answered { free: false } => {
+            Body::PreVote => (MessageKind::Request, "Pre-vote request.".to_owned()),
+            Body::PreVoted { free: true } => (MessageKind::Accept, "Pre-vote granted.".to_owned()),
+            Body::PreVoted { free: false } => {
                 (MessageKind::Reject, "Pre-vote rejected: there is a leader.".to_owned())
             }
             Body::Prepare => (MessageKind::Request, format!("Prepare ballot {ballot} (phase 1).")),
@@ -124,7 +124,9 @@ impl Demo for PaxosDemo {
                 return entries_label(entries, "A write, forwarded to the leader.");
             }
             Body::Accepted { upto } => (MessageKind::Accept, format!("Accepted up to entry {upto}.")),
-            Body::Fetch { .. } => (MessageKind::Request, "Request for missing entries.".to_owned()),
+            Body::Fetch { .. } | Body::FetchWithRanges { .. } => {
+                (MessageKind::Request, "Request for missing entries.".to_owned())
+            }
             Body::AskRead { .. } => (MessageKind::Request, "Request for a read index.".to_owned()),
             Body::Nudge => (MessageKind::Reject, format!("Rejected: the current ballot is {ballot}.")),
             _ => (MessageKind::Background, "Progress of the log.".to_owned()),

@@ -42,7 +42,7 @@ impl Workload for Cluster {
         vec![
             Command::Propose(payload(number)),
             Command::Read,
-            Command::Compact { upto: node.status().committed, parts: vec![payload(number); 2] },
+            Command::Compact { upto: node.status().committed, state: payload(number) },
         ]
     }
 

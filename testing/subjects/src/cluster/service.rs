@@ -9,7 +9,7 @@ use quorate_sim::{Answers, App, Call};
 
 use super::{
     Cluster, Protocol,
-    api::{Command, Entry, Event, Index, Log, Refusal, names_voters, number, term_of},
+    api::{Command, Entry, Event, Index, Log, Refusal, compaction, names_voters, number, term_of},
 };
 use crate::{observe::extend_hash, plans::ELECTION_TIMEOUT};
 
@@ -192,7 +192,7 @@ impl Service {
             state.put_u64(field);
         }
         let parts = state.chunks(self.chunk_bytes).map(Bytes::copy_from_slice).collect();
-        Command::Compact { upto: self.applied, parts }
+        compaction(self.applied, parts)
     }
 }
 
@@ -259,7 +259,8 @@ impl App<Log> for Service {
 
     /// Compacts a full log, but slowly, so that the protocol must also work while its log is full.
     fn after_step(&mut self, log: &Log, answers: &mut Answers<'_, Command, Op>) {
-        if log.needs_snapshot() && log.should_compact() && !self.is_snapshot_scheduled {
+        let can_compact = || log.status().snapshot.index < log.status().delivered;
+        if log.needs_snapshot() && can_compact() && !self.is_snapshot_scheduled {
             self.is_snapshot_scheduled = true;
             answers.later(2 * ELECTION_TIMEOUT, 0);
         }

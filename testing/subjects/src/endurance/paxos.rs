@@ -1,5 +1,5 @@
 use bytes::Bytes;
-use quorate_machine::{Durable, Effect, Input, InputOf, NodeId, OutboxOf, Tag, Time};
+use quorate_machine::{Durable, Effect, EffectOf, Input, InputOf, Machine as _, NodeId, OutboxOf, Tag, Time};
 use quorate_paxos::log::{
     Command, Config, Event, Image, Index, Log as Paxos, Message, Record, RecoverError, Role,
 };
@@ -31,11 +31,19 @@ impl Log for Paxos {
         Self::recover(config, image, seed, now)
     }
 
-    fn add_voter(&mut self, now: Time, tag: Tag, _: &mut OutboxOf<Self>) {
+    fn compaction(upto: u64, chunks: Vec<Bytes>) -> Command {
+        Command::Compact { upto: Index(upto), state: chunks.concat().into() }
+    }
+
+    fn wants_snapshot(&self, effects: &[EffectOf<Self>]) -> bool {
+        effects.iter().any(|effect| matches!(effect, Effect::Emit(Event::SnapshotNeeded { .. })))
+    }
+
+    fn add_voter(&mut self, now: Time, tag: Tag, out: &mut OutboxOf<Self>) {
         if !self.voters().contains(JOINING) {
             let voters = Voters::majority([NodeId(1), NodeId(2), NodeId(3), JOINING]).expect("distinct ids");
             // If it is rejected, the next request tries again.
-            let _ = self.change_voters_when_ready(now, tag, voters);
+            self.step(now, Input::Submit { tag, command: Command::ChangeVoters(voters) }, out);
         }
     }
 

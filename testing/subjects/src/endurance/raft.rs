@@ -1,5 +1,5 @@
 use bytes::Bytes;
-use quorate_machine::{NodeId, OutboxOf, Tag, Time};
+use quorate_machine::{EffectOf, NodeId, OutboxOf, Tag, Time};
 use quorate_quorum::Voters;
 use quorate_raft::{Command, Config, Event, Image, Index, Message, Raft, Record, RecoverError, Role};
 use quorate_sim::{Invariant, Plan};
@@ -39,6 +39,14 @@ impl Log for Raft {
         // say so, and a member that is broken from the beginning would block the first change.
         raft.all_follow_changes();
         Ok(raft)
+    }
+
+    fn compaction(upto: u64, parts: Vec<Bytes>) -> Command {
+        Command::Compact { upto: Index(upto), parts }
+    }
+
+    fn wants_snapshot(&self, _: &[EffectOf<Self>]) -> bool {
+        self.should_compact()
     }
 
     fn add_voter(&mut self, now: Time, tag: Tag, _: &mut OutboxOf<Self>) {

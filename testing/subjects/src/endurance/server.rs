@@ -80,6 +80,7 @@ impl<L: Log> Machine for Server<L> {
     type Event = L::Event;
 
     fn step(&mut self, now: Time, input: InputOf<Self>, out: &mut OutboxOf<Self>) {
+        let before = out.len();
         let input = match input {
             Input::Receive { from, message } => Input::Receive { from, message },
             Input::Persisted(ticket) => Input::Persisted(ticket),
@@ -98,7 +99,7 @@ impl<L: Log> Machine for Server<L> {
         };
 
         self.feed(now, input, out);
-        if !self.is_compacting && self.log.wants_snapshot() {
+        if !self.is_compacting && self.log.wants_snapshot(&out.effects()[before..]) {
             self.is_compacting = true;
             self.feed(now, Input::Submit { tag: INTERNAL_TAG, command: self.snapshot() }, out);
         }

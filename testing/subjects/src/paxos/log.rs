@@ -11,7 +11,7 @@ mod explored;
 mod invariants;
 pub mod joins;
 mod marks;
-mod methods;
+mod readiness;
 mod rejections;
 #[cfg(feature = "paxos")]
 pub mod samples;
@@ -21,15 +21,15 @@ pub(crate) mod spec;
 
 use core::time::Duration;
 
-use quorate_machine::{InputOf, NodeId, OutboxOf, Rng, Time};
+use quorate_machine::{NodeId, Rng};
 use quorate_paxos::log::{Command, Config, Entry, Event, Index, Log, Payload};
 use quorate_quorum::Voters;
 use quorate_sim::{Invariant, Plan, View};
 
+pub use self::cluster::Service;
 use self::cluster::{Protocol, adaptive::Stage};
 #[doc(hidden)]
 pub use self::durability::is_durable;
-pub use self::{cluster::Service, methods::seed_with_methods};
 pub use crate::plans::{self, DISK_TIMEOUT, ELECTION_TIMEOUT, HEARTBEAT};
 
 /// The interface of the replicated log, for the files that several clusters share.
@@ -51,6 +51,12 @@ mod api {
         is_in: impl Fn(NodeId) -> bool,
     ) -> bool {
         log.voters().has_quorum(is_in)
+    }
+
+    /// The log splits the state again, into chunks of the same size.
+    #[expect(clippy::needless_pass_by_value, reason = "Raft keeps the chunks")]
+    pub(super) fn compaction(upto: Index, chunks: Vec<bytes::Bytes>) -> Command {
+        Command::Compact { upto, state: chunks.concat().into() }
     }
 
     pub(super) const fn term(status: &Status) -> Term {
@@ -80,7 +86,7 @@ mod api {
     }
 }
 
-/// The limit on the chunks of a snapshot, on all nodes.
+/// The limit on the chunks of a snapshot, on the nodes with the longest chunks. All nodes have the same limit in bytes.
 const CHUNKS_MAX: u32 = 21;
 
 /// The log with one register service per node.
@@ -105,6 +111,7 @@ impl Protocol for Cluster {
         let initial = self.first_voters(plan);
         let is_initial = initial.contains(id);
         let voters = if is_initial { initial } else { joins::contacts(id, &initial, plan) };
+        let chunk_bytes = cluster::snapshot_chunk_bytes(id, plan);
         let mut pick = plans::limits(plan);
 
         // With tight limits, proposals must still be waiting when a partition ends.
@@ -126,9 +133,9 @@ impl Protocol for Cluster {
                 }
             },
             outstanding_max: pick(if self.changes_voters { &[1, 4, 1_000, 1_000] } else { &[4, 1_000] }),
-            snapshot_part_bytes_max: 24,
+            snapshot_part_bytes_max: chunk_bytes,
             // Enough memory for any state, but not for as many chunks as some nodes split it into.
-            snapshot_parts_max: CHUNKS_MAX,
+            snapshot_parts_max: CHUNKS_MAX * u32::try_from(24 / chunk_bytes).expect("a small number"),
             log_keep_entries: {
                 let for_initial = pick(&[0, 1, 5, 4_096]);
                 let for_joining = pick(&[0, 1, 5]);
@@ -141,10 +148,6 @@ impl Protocol for Cluster {
             applied,
             ..Config::new(id, voters)
         }
-    }
-
-    fn feed(plan: &Plan, log: &mut Log, now: Time, input: InputOf<Log>, out: &mut OutboxOf<Log>) {
-        methods::feed(plan, log, now, input, out);
     }
 
     /// A joining node does not ignore its list of voters, because these are its contacts.
@@ -168,7 +171,7 @@ impl Protocol for Cluster {
             acceptors::all(),
             changes::all(),
             joins::all(*self),
-            methods::all(),
+            readiness::all(),
             rejections::all(*self),
         ]
         .into_iter()
@@ -233,8 +236,7 @@ pub(crate) fn voters_in(entry: &Entry) -> Option<&Voters> {
     if let Payload::Voters(voters) = &entry.payload { Some(voters) } else { None }
 }
 
-/// A command that changes the voters to a random set. In some plans, [`methods`] submits it in the recommended way.
-#[expect(deprecated, reason = "the released command must keep working")]
+/// A command that changes the voters to a random set.
 fn change_voters(rng: &mut Rng) -> Command {
     Command::ChangeVoters(voter_set(rng.below(VOTER_SETS)))
 }

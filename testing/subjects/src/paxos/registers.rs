@@ -117,7 +117,7 @@ impl Subject for Cluster {
                 Event::Refused { refusal: Refusal::Busy, .. } => marks.hit(OUTSTANDING),
                 Event::Refused { refusal: Refusal::TooLarge { .. }, .. } => marks.hit(TOO_LARGE),
                 Event::Value { version: 2.., value: None, .. } => marks.hit(DELETED),
-                Event::Value { .. } | Event::Refused { .. } => {}
+                _ => {}
             }
         }
     }
@@ -226,7 +226,7 @@ impl Spec for Versioned {
             Command::Swap { version, value, .. } if version == current_version => {
                 Some((version + 1, value.clone()))
             }
-            Command::Swap { .. } | Command::Read { .. } => None,
+            _ => None,
         };
         let is_read = matches!(op, Command::Read { .. });
 
@@ -304,6 +304,7 @@ impl App<Registers> for Clients {
                 assert_eq!(*command, op, "a refused command comes back as it was");
                 answers.fail(tag, Call::asked(op));
             }
+            _ => unreachable!("{event:?} is of an unknown kind"),
         }
     }
 

@@ -56,6 +56,10 @@ mod api {
         !entry.payload.is_empty() && entry.payload.data().is_none()
     }
 
+    pub(super) const fn compaction(upto: Index, parts: Vec<bytes::Bytes>) -> Command {
+        Command::Compact { upto, parts }
+    }
+
     pub(super) fn uses_leases(plan: &quorate_sim::Plan) -> bool {
         super::leases::are_used(plan)
     }

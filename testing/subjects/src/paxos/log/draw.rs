@@ -86,7 +86,7 @@ fn request_id(g: &mut Gen) -> (u64, u64) {
 pub(super) fn message(g: &mut Gen, scene: Scene) -> Message {
     let is_favorable = below(g, 3) == 0;
     let body = match scene.role {
-        Role::PreCandidate if is_favorable => Body::Answered { free: true },
+        Role::PreCandidate if is_favorable => Body::PreVoted { free: true },
         Role::Candidate if is_favorable => Body::Promised { vote: Vote::default(), last: Index::ZERO },
         _ => body(g, scene),
     };
@@ -95,9 +95,9 @@ pub(super) fn message(g: &mut Gen, scene: Scene) -> Message {
 }
 
 fn body(g: &mut Gen, scene: Scene) -> Body {
-    match below(g, 19) {
-        0 => Body::Ask,
-        1 => Body::Answered { free: bool::arbitrary(g) },
+    match below(g, 22) {
+        0 => Body::PreVote,
+        1 => Body::PreVoted { free: bool::arbitrary(g) },
         2 => Body::Prepare,
         3 => {
             let vote = Vote { epoch: scene.epoch(g), ballot: scene.ballot(g) };
@@ -111,7 +111,9 @@ fn body(g: &mut Gen, scene: Scene) -> Body {
         8 => Body::Accepted { upto: scene.index(g) },
         9 => Body::Commit,
         10 => {
+            // No snapshot ends before the first entry, so the encoding has other uses for that id.
             let held = bool::arbitrary(g).then(|| (scene.id(g), u32::arbitrary(g) % 4));
+            let held = held.filter(|(last, _)| *last != LogId::ZERO);
             Body::Fetch { after: scene.index(g), held }
         }
         11 => {
@@ -142,7 +144,10 @@ fn body(g: &mut Gen, scene: Scene) -> Body {
             let (incarnation, sequence) = request_id(g);
             Body::AnsweredRead { incarnation, sequence, upto: scene.index(g) }
         }
-        _ => Body::Nudge,
+        18 => Body::Nudge,
+        19 => Body::Probe { target: scene.index(g) },
+        20 => Body::FetchWithRanges { after: scene.index(g) },
+        _ => Body::MissingRange { after: scene.index(g), upto: scene.index(g) },
     }
 }
 
@@ -152,12 +157,8 @@ pub(super) fn command(g: &mut Gen, scene: Scene) -> Command {
         0..4 => Command::Propose(bytes(g, 70)),
         4 => Command::ProposeAll((0..below(g, 4)).map(|_| bytes(g, 70)).collect()),
         5..8 => Command::Read,
-        #[expect(deprecated, reason = "the released command must keep working")]
         8 => Command::ChangeVoters(voters(g)),
-        _ => {
-            let parts = (0..below(g, 4)).map(|_| bytes(g, 26)).collect();
-            Command::Compact { upto: Index(near(g, scene.delivered)), parts }
-        }
+        _ => Command::Compact { upto: Index(near(g, scene.delivered)), state: bytes(g, 70) },
     }
 }
 

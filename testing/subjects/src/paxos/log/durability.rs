@@ -6,10 +6,6 @@
 
 use quorate_paxos::log::{Body, Image, Index, Log, LogId, Message};
 
-/// From this sequence number on, a [`Body::AnsweredRead`] is a notice.
-const FIRST_NOTICE: u64 = 1 << 63;
-const MISSING_RANGE: u64 = u64::MAX - 1;
-
 /// Whether a node with this disk may send the message. It has started in `first_epoch`.
 #[expect(clippy::match_same_arms, reason = "each kind has its own reason")]
 pub fn is_durable(message: &Message, log: &Log, image: &Image, first_epoch: Index) -> bool {
@@ -17,13 +13,13 @@ pub fn is_durable(message: &Message, log: &Log, image: &Image, first_epoch: Inde
     let has_epoch = image.committed.max(first_epoch) >= message.epoch;
     match &message.body {
         // A pre-vote binds no node.
-        Body::Ask | Body::Answered { .. } => true,
+        Body::PreVote | Body::PreVoted { .. } => true,
         // A ballot is used once, so a leader's entries need not be on its disk: no others get their ids.
         Body::Prepare | Body::Accept { .. } | Body::Commit => has_promise,
         Body::Promised { vote, last } => has_promise && image.vote == *vote && image.last() >= *last,
         Body::Accepted { upto } => has_promise && has_entries(log, image, *upto),
         // A request or a probe only says what to send. It never counts as an acknowledgement.
-        Body::Fetch { .. } => true,
+        Body::Fetch { .. } | Body::FetchWithRanges { .. } | Body::Probe { .. } => true,
         // A membership change relies on the epoch and on `prev`, and a candidate on the uncommitted entries.
         Body::Fetched { prev, entries } => {
             let is_committed = prev.index.plus(entries.len() as u64) <= message.committed;
@@ -37,11 +33,9 @@ pub fn is_durable(message: &Message, log: &Log, image: &Image, first_epoch: Inde
         // It speaks of a ballot that no later incarnation leads, and the receiver waits for the entry's commit.
         Body::Forwarded { .. } => true,
         // It covers what the node has acknowledged before. An index that a crash lowers only delays the read.
-        Body::AnsweredRead { sequence: ..FIRST_NOTICE, .. } => true,
+        Body::AnsweredRead { .. } => true,
         // It only asks for a retransmission.
-        Body::AnsweredRead { sequence: MISSING_RANGE, .. } => true,
-        // A new notice needs its own rule.
-        Body::AnsweredRead { sequence: FIRST_NOTICE.., .. } => false,
+        Body::MissingRange { .. } => true,
         Body::Nudge => true, // it has only the header
     }
 }

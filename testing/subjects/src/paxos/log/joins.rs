@@ -3,7 +3,7 @@
 use core::time::Duration;
 
 use quorate_machine::{Effect, NodeId, Rng, Time};
-use quorate_paxos::log::{Body, Index, Message, Record};
+use quorate_paxos::log::{Index, Record};
 use quorate_quorum::Voters;
 use quorate_sim::{Bounds, Fault, Invariant, Loss, NodeSet, Plan, Step, Trigger, View, Who, generate};
 
@@ -51,8 +51,7 @@ pub(super) fn all(cluster: Cluster) -> Vec<Box<dyn Invariant<Cluster>>> {
     vec![Box::new(ContactsAreNoVoters(cluster))]
 }
 
-/// An initial member stores the true initial voters, and no other node stores itself as one. A snapshot that
-/// is sent names the true ones, or only its sender.
+/// An initial member stores the true initial voters, and no other node stores itself as one.
 struct ContactsAreNoVoters(Cluster);
 
 impl Invariant<Cluster> for ContactsAreNoVoters {
@@ -62,17 +61,11 @@ impl Invariant<Cluster> for ContactsAreNoVoters {
 
     fn after(&mut self, view: &View<'_, Cluster>, step: &Step<'_, Cluster>) -> Result<(), String> {
         for effect in step.effects {
-            let (epoch, is_sent) = match effect {
-                Effect::Persist { record: Record::Snapshot { epoch, .. }, .. } => (epoch, false),
-                Effect::Send { message: Message { body: Body::Part { epoch, .. }, .. }, .. } => (epoch, true),
-                _ => continue,
-            };
+            let Effect::Persist { record: Record::Snapshot { epoch, .. }, .. } = effect else { continue };
 
             let initial = self.0.first_voters(view.plan());
             let is_right = if initial.contains(step.node) {
                 *epoch.voters == initial
-            } else if is_sent {
-                epoch.voters.ids() == [step.node]
             } else {
                 !epoch.voters.contains(step.node)
             };

@@ -4,7 +4,7 @@ use quorate_machine::Effect;
 use quorate_paxos::log::{Body, Event, Index, Log, Message, Record, Refusal, Role, Status};
 use quorate_sim::{EffectOf, Marks, Step, StepKind, View};
 
-use super::{Cluster, cluster::has_wrong_voter_list, methods};
+use super::{Cluster, cluster::has_wrong_voter_list};
 use crate::observe::marks;
 
 marks! {
@@ -26,6 +26,7 @@ marks! {
     NO_LEADER = "a command found no leader in time";
     BUSY = "a window or the log was full";
     NEEDS_SNAPSHOT = "only a snapshot could make room in the log";
+    SNAPSHOT_REQUESTED = "a node asked its application for a snapshot";
     MANY_PARTS = "a node sent a snapshot of more parts than `snapshot_parts_max`";
     DISK_BEHIND = "a commit is known before its entries are on disk";
     WRONG_VOTER_LIST = "a node was restarted with another list of voters";
@@ -75,7 +76,7 @@ pub(super) fn mark(view: &View<'_, Cluster>, step: &Step<'_, Cluster>, marks: &m
             if is_latest_change && !is_voter {
                 marks.hit(REPORTED_BY_REMOVED);
             }
-            if is_latest_change && methods::are_used(view.plan()) {
+            if is_latest_change {
                 marks.hit(READY);
             }
         }
@@ -107,10 +108,12 @@ fn effect_mark(
 ) -> Option<&'static str> {
     match effect {
         Effect::Send { message: Message { body, .. }, .. } => match body {
-            Body::Answered { free: false } => Some(HAS_LIVE_LEADER),
+            Body::PreVoted { free: false } => Some(HAS_LIVE_LEADER),
             Body::Nudge => Some(STALE_PEER_NOTIFIED),
             Body::Fetch { .. } if status.role == Role::Candidate => Some(LOG_ADOPTED),
-            Body::Fetch { .. } if status.leader.is_some() => Some(FETCHED_MISSING),
+            Body::Fetch { .. } | Body::FetchWithRanges { .. } if status.leader.is_some() => {
+                Some(FETCHED_MISSING)
+            }
             Body::Part { parts, .. } if *parts > super::CHUNKS_MAX => Some(MANY_PARTS),
             Body::Part { .. } => Some(SNAPSHOT_CHUNK_SENT),
             Body::Forward { .. } => Some(FORWARDED),
@@ -130,6 +133,7 @@ fn effect_mark(
                 Some(INSTALLED)
             }
             Event::Readable { .. } if status.role != Role::Leader => Some(READ_AT_FOLLOWER),
+            Event::SnapshotNeeded { .. } => Some(SNAPSHOT_REQUESTED),
             Event::Unknown { .. } => Some(UNKNOWN),
             Event::Refused { refusal, .. } => match refusal {
                 Refusal::NoLeader => Some(NO_LEADER),

@@ -191,13 +191,12 @@ impl Load {
 }
 
 /// The size of the entries that a command adds to the log.
-#[expect(deprecated, reason = "the released command must keep working")]
 fn bytes_of(command: &Command) -> usize {
     let size = |payload| Entry { ballot: Ballot::ZERO, payload }.bytes_bound();
     match command {
         Command::Propose(data) => size(Payload::Data(data.clone())),
         Command::ProposeAll(all) => all.iter().map(|data| size(Payload::Data(data.clone()))).sum(),
         Command::ChangeVoters(voters) => size(Payload::Voters(voters.clone().into())),
-        Command::Read | Command::Compact { .. } => 0,
+        _ => 0,
     }
 }

@@ -17,8 +17,8 @@ const VOTE: Vote = Vote { epoch: INDEX, ballot: BALLOT };
 
 pub fn messages() -> impl Iterator<Item = (&'static str, Message)> {
     let bodies = [
-        ("ask", Body::Ask),
-        ("answered", Body::Answered { free: true }),
+        ("ask", Body::PreVote),
+        ("answered", Body::PreVoted { free: true }),
         ("prepare", Body::Prepare),
         ("promised", Body::Promised { vote: VOTE, last: INDEX }),
         ("accept", Body::Accept { prev: LAST, entries: entries(), found: INDEX }),
@@ -35,6 +35,9 @@ pub fn messages() -> impl Iterator<Item = (&'static str, Message)> {
         ("ask read", Body::AskRead { incarnation: 1, sequence: 2 }),
         ("answered read", Body::AnsweredRead { incarnation: 1, sequence: 2, upto: INDEX }),
         ("nudge", Body::Nudge),
+        ("probe", Body::Probe { target: INDEX }),
+        ("fetch with ranges", Body::FetchWithRanges { after: INDEX }),
+        ("missing range", Body::MissingRange { after: INDEX, upto: LAST.index }),
     ];
     let message = |body| Message { epoch: INDEX, ballot: BALLOT, committed: INDEX, body };
     bodies.into_iter().map(move |(name, body)| (name, message(body)))

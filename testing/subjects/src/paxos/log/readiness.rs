@@ -1,51 +1,13 @@
-//! Plans in which clients call the methods of the log instead of submitting commands. Their membership changes
-//! therefore wait for the new voters.
-#![expect(deprecated, reason = "`Command::ChangeVoters` stands for the method, as it does in rejections")]
+//! A membership change waits for its new voters.
 
 use std::collections::BTreeSet;
 
-use quorate_machine::{Effect, Input, InputOf, Machine as _, NodeId, OutboxOf, Time};
-use quorate_paxos::log::{Body, Command, Event, Log, Message, Record, Role};
+use quorate_machine::{Effect, Input, InputOf, NodeId};
+use quorate_paxos::log::{Body, Command, Log, Message, Record, Role};
 use quorate_quorum::Voters;
-use quorate_sim::{Invariant, Node, Plan, Step, StepKind, View};
+use quorate_sim::{Invariant, Node, Step, StepKind, View};
 
 use super::{Cluster, voters_in};
-
-/// The bit of a plan's seed that selects the methods. Half of the random seeds of the property tests have it.
-const METHODS: u64 = 1 << 62;
-
-/// Turns a seed into one whose plans call `Log::change_voters_when_ready` and the other methods.
-pub const fn seed_with_methods(seed: u64) -> u64 {
-    seed | METHODS
-}
-
-pub(super) const fn are_used(plan: &Plan) -> bool {
-    plan.seed & METHODS != 0
-}
-
-pub(super) fn feed(plan: &Plan, log: &mut Log, now: Time, input: InputOf<Log>, out: &mut OutboxOf<Log>) {
-    let (tag, command) = match input {
-        Input::Submit { tag, command } if are_used(plan) => (tag, command),
-        input => {
-            log.step(now, input, out);
-            return;
-        }
-    };
-
-    let result = match command {
-        Command::Propose(payload) => log.propose(now, tag, payload),
-        Command::ProposeAll(payloads) => log.propose_all(now, tag, payloads),
-        Command::ChangeVoters(voters) => log.change_voters_when_ready(now, tag, voters),
-        Command::Read => log.read(now, tag),
-        Command::Compact { .. } => {
-            log.step(now, Input::Submit { tag, command }, out);
-            Ok(())
-        }
-    };
-    if let Err((command, refusal)) = result {
-        out.emit(Event::Refused { tag, command, refusal });
-    }
-}
 
 pub(super) fn all() -> Vec<Box<dyn Invariant<Cluster>>> {
     vec![Box::new(ChangesWait::default())]
@@ -74,11 +36,7 @@ impl Invariant<Cluster> for ChangesWait {
             Input::Submit { command: Command::ChangeVoters(voters), .. } => {
                 self.changes.push(Change { node, voters: voters.clone(), responded: [node].into() });
             }
-            // The heartbeats of a leader count too.
-            Input::Receive {
-                from,
-                message: Message { body: Body::Fetched { .. } | Body::Accept { .. }, .. },
-            } => {
+            Input::Receive { from, message: Message { body: Body::Fetched { .. }, .. } } => {
                 for change in self.changes.iter_mut().filter(|change| change.node == node) {
                     change.responded.insert(*from);
                 }
@@ -90,9 +48,6 @@ impl Invariant<Cluster> for ChangesWait {
     fn after(&mut self, view: &View<'_, Cluster>, step: &Step<'_, Cluster>) -> Result<(), String> {
         if step.kind == StepKind::Started {
             self.changes.retain(|change| change.node != step.node);
-        }
-        if !are_used(view.plan()) {
-            return Ok(());
         }
 
         // A leader records the changes of other nodes as soon as it receives them, and its own when it is woken.

@@ -1,0 +1,126 @@
+//! What the WALs of earlier releases need.
+//!
+//! Releases up to 0.1.0 stored a fetched snapshot with the contacts of the node that took it, in place of the initial
+//! voters. So a start must find out whether the stored voters are right, and record what it has found.
+//!
+//! A new kind of record would break the programs that keep an [`Image`] in their own tables. So the finding is in the two
+//! highest bits of the incarnation, which a count of starts never reaches. Each start and each checkpoint writes the
+//! incarnation, no snapshot replaces it, and no message has these bits.
+//!
+//! | highest bits | the voters in a snapshot from before the first membership change |
+//! |---|---|
+//! | `00` | follow from the snapshot and the configuration |
+//! | `01` | are [confirmed](InitialVoters::Confirmed) |
+//! | `10` | are [in doubt](InitialVoters::InDoubt) |
+
+use alloc::sync::Arc;
+
+use quorate_machine::OutboxOf;
+
+use super::{
+    config::Config,
+    id::{Index, LogId},
+    initial_voters::InitialVoters,
+    record::{Image, Record},
+    snapshot::Snapshot,
+    state::Log,
+};
+use crate::synod::Ballot;
+
+const FINDING_MASK: u64 = 0b11 << 62;
+const CONFIRMED: u64 = 0b01 << 62;
+const IN_DOUBT: u64 = 0b10 << 62;
+
+/// The number of the node's starts.
+pub(crate) const fn incarnation(image: &Image) -> u64 {
+    image.incarnation & !FINDING_MASK
+}
+
+impl Log {
+    pub(crate) const fn incarnation_record(&self) -> Record {
+        let finding = match self.initial_voters {
+            InitialVoters::Evident => 0,
+            InitialVoters::Confirmed => CONFIRMED,
+            InitialVoters::InDoubt => IN_DOUBT,
+        };
+        Record::Incarnation(finding | self.incarnation.number())
+    }
+
+    /// The record of this snapshot follows, and replaces the one from which the node knows its initial voters. These
+    /// records need no ticket, because a crash that loses them also loses the snapshot.
+    pub(crate) fn keep_finding(&mut self, snapshot: &Snapshot, out: &mut OutboxOf<Self>) {
+        if !names_initial_voter(snapshot, &self.config) {
+            return;
+        }
+
+        if self.initial_voters == InitialVoters::Evident && is_ambiguous(snapshot) {
+            self.initial_voters = InitialVoters::Confirmed;
+            out.note(self.incarnation_record());
+        } else if self.initial_voters != InitialVoters::Evident && !self.incarnation.has_started() {
+            out.note(self.incarnation_record());
+        }
+    }
+}
+
+/// Finds out what the WAL and the configuration together show about the initial voters. If the snapshot evidently has
+/// contacts, the configured voters replace them.
+pub(crate) fn find_initial_voters(image: &mut Image, config: &Config) -> InitialVoters {
+    let recorded = image.incarnation & FINDING_MASK;
+    let has_promised = image.promised != Ballot::ZERO;
+    let has_voted_at_first = image.vote.epoch == Index::ZERO && image.vote.ballot != Ballot::ZERO;
+    let Some(snapshot) = &mut image.snapshot else { return InitialVoters::Evident };
+
+    if !names_initial_voter(snapshot, config) {
+        // Contacts would exclude a node that has voted among the initial voters.
+        if snapshot.epoch.is_initial() && has_voted_at_first {
+            snapshot.epoch.voters = Arc::new(config.voters.clone());
+        }
+        return InitialVoters::Evident;
+    }
+    if recorded == CONFIRMED {
+        return InitialVoters::Confirmed;
+    }
+    if snapshot.last == LogId::ZERO {
+        return InitialVoters::Evident; // the node's own record
+    }
+
+    // Contacts would make a voter of a joining node.
+    if !has_promised && !config.voters.contains(config.id) {
+        snapshot.epoch.voters = Arc::new(config.voters.clone());
+        return InitialVoters::Evident;
+    }
+
+    let is_doubtful = recorded == IN_DOUBT || is_ambiguous(snapshot);
+    if *snapshot.epoch.voters == config.voters {
+        // Most WALs need no finding, because no later list could count.
+        if is_doubtful || !has_promised { InitialVoters::Confirmed } else { InitialVoters::Evident }
+    } else if is_doubtful {
+        InitialVoters::InDoubt
+    } else {
+        InitialVoters::Evident
+    }
+}
+
+/// Whether the snapshot makes this node one of the initial voters.
+fn names_initial_voter(snapshot: &Snapshot, config: &Config) -> bool {
+    snapshot.epoch.is_initial() && snapshot.epoch.voters.contains(config.id)
+}
+
+/// An initial voter has written the snapshot's last entry, unless that was imported. So a list without that leader is
+/// either one of contacts, or the right one of an imported log. A joint list is not one of contacts.
+fn is_ambiguous(snapshot: &Snapshot) -> bool {
+    let voters = &snapshot.epoch.voters;
+    !voters.contains(snapshot.last.ballot.node) && !voters.is_joint()
+}
+
+/// The base after a record of the initial voters. Releases up to 0.1.11 did not record it.
+pub(crate) fn base_after_initial_voters(image: &Image, recorded: LogId, keep: bool) -> LogId {
+    if keep && recorded == LogId::ZERO { image.base } else { recorded }
+}
+
+/// The record of the initial voters takes precedence over a snapshot that replaces it, which may have contacts.
+pub(crate) fn keep_initial_voters(before: Snapshot, snapshot: &mut Snapshot) {
+    if before.last == LogId::ZERO && snapshot.epoch.is_initial() {
+        snapshot.epoch = before.epoch;
+    }
+}

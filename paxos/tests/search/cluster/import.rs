@@ -1,0 +1,36 @@
+//! The initial voters start from the WAL of a release before 0.2, with imported entries. The operator edits their lists.
+
+use quorate_machine::NodeId;
+use quorate_paxos::{
+    log::{Epoch, Image, Index, LogId, Snapshot, Voters},
+    synod::Ballot,
+};
+
+use super::{Cluster, Shape};
+
+/// The last imported entry. Its leader is none of the nodes.
+pub(super) const LAST: LogId = LogId { ballot: Ballot { round: 7, node: NodeId(9) }, index: Index(5) };
+
+/// The disk with which a node first starts.
+pub(super) fn first_disk(id: NodeId, shape: &Shape) -> Image {
+    if !shape.edits_lists || id.0 > shape.voters {
+        return Image::default();
+    }
+
+    let voters = Voters::majority((1..=shape.voters).map(NodeId)).expect("distinct ids");
+    let epoch = Epoch { since: Index::ZERO, voters: voters.into() };
+    let snapshot = Some(Snapshot::new(LAST, epoch, vec!["imported".into()]));
+    Image { promised: LAST.ballot, base: LAST, committed: LAST.index, snapshot, ..Image::default() }
+}
+
+impl Cluster<'_> {
+    /// A node in doubt needs more than a bare majority, so it restarts with the right list.
+    pub(super) fn correct_lists(&mut self) {
+        self.shape.edits_lists = false;
+        for node in &mut self.nodes {
+            if node.log.machine().voters().is_joint() {
+                node.crashes_at = Some(self.step);
+            }
+        }
+    }
+}

@@ -1,0 +1,43 @@
+//! The encoding of the messages that 0.1.13 sends as reserved values. `golden/log.hex` has their bytes.
+
+use quorate_paxos::log::{Body, Index, LogId, Message};
+use quorate_subjects::paxos::log::samples;
+
+/// Each named kind, with the form that 0.1.13 has for it.
+const FORMS: [(Body, Body); 3] = [
+    (Body::Probe { target: Index(7) }, Body::Fetch { after: Index(7), held: Some((LogId::ZERO, 0)) }),
+    (
+        Body::FetchWithRanges { after: Index(7) },
+        Body::Fetch { after: Index(7), held: Some((LogId::ZERO, 1)) },
+    ),
+    (
+        Body::MissingRange { after: Index(3), upto: Index(7) },
+        Body::AnsweredRead { incarnation: 3, sequence: u64::MAX - 1, upto: Index(7) },
+    ),
+];
+
+/// The bytes of a message whose body is encoded as it is.
+fn encode_as_it_is(message: &Message, body: &Body) -> Vec<u8> {
+    postcard::to_allocvec(&(message.epoch, message.ballot, message.committed, body)).expect("a message")
+}
+
+#[test]
+fn a_named_kind_is_written_in_the_old_form_and_read_in_both() {
+    let (_, sample) = samples::messages().next().expect("a sample");
+    for (named, old) in FORMS {
+        let message = Message { body: named.clone(), ..sample.clone() };
+        assert_eq!(postcard::to_allocvec(&message), Ok(encode_as_it_is(&message, &old)));
+
+        for form in [old, named] {
+            let bytes = encode_as_it_is(&message, &form);
+            assert_eq!(postcard::from_bytes::<Message>(&bytes).as_ref(), Ok(&message), "{form:?}");
+        }
+    }
+}
+
+#[test]
+fn pre_votes_keep_their_names_in_a_self_describing_format() {
+    let encode = |body| serde_json::to_string(&body).expect("a body");
+    assert_eq!(encode(Body::PreVote), r#""Ask""#);
+    assert_eq!(encode(Body::PreVoted { free: true }), r#"{"Answered":{"free":true}}"#);
+}
