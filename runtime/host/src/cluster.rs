@@ -3,7 +3,7 @@
 //! between the two would destroy the data of one of them.
 
 use std::{
-    collections::{BTreeMap, BTreeSet},
+    collections::BTreeSet,
     hash::{BuildHasher as _, Hasher as _, RandomState},
     io,
     path::Path,
@@ -35,8 +35,8 @@ pub(crate) type ClusterId = FolderId;
 #[derive(Debug)]
 pub(crate) struct Cluster {
     environment: Arc<dyn Environment>,
-    /// `None` for a joining node that has not contacted a member yet, and for clusters that predate cluster
-    /// ids.
+    /// `None` for a joining node that has not contacted a member yet, and for a directory of the first
+    /// releases, which stored no cluster id.
     id: Mutex<Option<ClusterId>>,
     /// Whether this node adopts the first id that a member reports.
     is_joining: bool,
@@ -46,9 +46,6 @@ pub(crate) struct Cluster {
     plain_id: ClusterId,
     /// Peers that belong to another cluster.
     foreign: watch::Sender<BTreeSet<NodeId>>,
-    node: NodeId,
-    /// The id that each peer has reported last.
-    reported: Mutex<BTreeMap<NodeId, Option<ClusterId>>>,
 }
 
 impl Cluster {
@@ -79,8 +76,6 @@ impl Cluster {
             is_restored: AtomicBool::new(is_restored),
             plain_id,
             foreign: watch::Sender::default(),
-            node: *node,
-            reported: Mutex::default(),
         })
     }
 
@@ -108,8 +103,6 @@ impl Cluster {
     /// Whether a peer that reports this id may be in the same cluster. A joining node adopts the id, which
     /// blocks once.
     pub(crate) fn on_report(&self, peer: NodeId, peer_id: Option<ClusterId>) -> io::Result<bool> {
-        self.lock_reported().insert(peer, peer_id);
-
         let mut id = self.lock_id();
         if self.is_joining && id.is_none() {
             if let Some(peer_id) = peer_id {
@@ -128,20 +121,6 @@ impl Cluster {
             self.foreign.send_if_modified(|foreign| foreign.remove(&peer));
         }
         Ok(!is_foreign)
-    }
-
-    /// Whether a majority of these nodes has this node's id, and no peer is without one. This node's id alone
-    /// proves nothing: it may be an initial member that starts late, in a cluster from before there were ids.
-    pub(crate) fn is_shared_by_majority(&self, voters: &[NodeId]) -> bool {
-        let Some(id) = self.id() else { return false };
-        let reported = self.lock_reported();
-        if reported.values().any(Option::is_none) {
-            return false;
-        }
-
-        let has_id = |voter: &NodeId| *voter == self.node || reported.get(voter) == Some(&Some(id));
-        let voters_with_id = voters.iter().filter(|voter| has_id(voter)).count();
-        voters_with_id > voters.len() / 2
     }
 
     /// Records that a peer belongs to another cluster.
@@ -164,10 +143,6 @@ impl Cluster {
 
     fn lock_id(&self) -> MutexGuard<'_, Option<ClusterId>> {
         self.id.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    fn lock_reported(&self) -> MutexGuard<'_, BTreeMap<NodeId, Option<ClusterId>>> {
-        self.reported.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

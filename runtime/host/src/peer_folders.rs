@@ -52,8 +52,6 @@ pub(crate) struct PeerFolders {
     /// The latest directory of each peer that turned out to belong to another restore. Not stored: such a
     /// peer keeps connecting while it runs.
     rejected: Mutex<FolderIds>,
-    /// Connected peers that have not reported their id yet. Older versions never do.
-    unreported: Mutex<BTreeSet<NodeId>>,
     /// When each peer last reported the directory that it is known by.
     confirmed_at: Mutex<BTreeMap<NodeId, Instant>>,
 }
@@ -69,7 +67,6 @@ impl PeerFolders {
             known: Mutex::new(known),
             shared: settings.founders.clone(),
             rejected: Mutex::default(),
-            unreported: Mutex::default(),
             confirmed_at: Mutex::default(),
         })
     }
@@ -108,21 +105,6 @@ impl PeerFolders {
         lock(&self.rejected).clone()
     }
 
-    /// Makes the peer report its id again, because it may have been downgraded to a version without ids.
-    pub(crate) fn on_connection(&self, peer: NodeId) {
-        lock(&self.unreported).insert(peer);
-    }
-
-    /// The peer has sent a notice, so it is of a version with ids.
-    pub(crate) fn on_notice(&self, peer: NodeId) {
-        lock(&self.unreported).remove(&peer);
-    }
-
-    /// Whether the peer has reported its directory id, now or when it was last connected.
-    pub(crate) fn has_met(&self, peer: NodeId) -> bool {
-        !lock(&self.unreported).contains(&peer) && self.of(peer).is_some()
-    }
-
     /// The peer has reported the directory that it is known by.
     pub(crate) fn confirm(&self, peer: NodeId) {
         lock(&self.confirmed_at).insert(peer, Instant::now());
@@ -132,11 +114,6 @@ impl PeerFolders {
     pub(crate) fn is_missing(&self, peer: NodeId, duration: Duration) -> bool {
         let at = lock(&self.confirmed_at).get(&peer).copied();
         self.of(peer).is_some() && at.is_none_or(|at| at.elapsed() >= duration)
-    }
-
-    /// Whether a peer has connected without reporting its directory id.
-    pub(crate) fn has_unreported(&self) -> bool {
-        !lock(&self.unreported).is_empty()
     }
 
     /// Accepts a peer's directory id if it matches the stored one. The id of a new peer is stored first,

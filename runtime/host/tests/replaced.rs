@@ -2,10 +2,7 @@
 
 use std::fs;
 
-use crate::{
-    common::{Cluster, loopback, soon, wait_until},
-    network::{capture_introduction, connect},
-};
+use crate::common::{Cluster, loopback, soon, wait_until};
 use quorate_host::{Folder, FolderError, Listener, OpenError, RunError, begin_apart, lacks_founders};
 use quorate_machine::{NodeId, Tag};
 
@@ -150,19 +147,4 @@ async fn a_host_remembers_whom_it_has_met() {
     assert!(writer.handle.has_met(NodeId(2)));
 
     writer.stop().await;
-}
-
-/// An earlier version sends no notices and may send no messages, so only its connection reveals it.
-#[tokio::test]
-pub(crate) async fn a_peer_that_went_back_to_an_earlier_version_is_noticed() {
-    let mut cluster = Cluster::new(2);
-    let node = cluster.start(1);
-    let second = cluster.start(2);
-    wait_until("the second node to introduce itself", || node.handle.has_met(NodeId(2))).await;
-    second.stop().await;
-
-    let introduction = capture_introduction(&cluster).await;
-    let _idle_connection = connect(cluster.addresses[&NodeId(1)], &introduction).await;
-    wait_until("the node to notice the earlier version", || !node.handle.has_met(NodeId(2))).await;
-    node.stop().await;
 }

@@ -5,9 +5,6 @@ use crate::{operation::Operation, query::Query};
 
 /// An optimistic transaction: operations and queries that are executed atomically if the watched keys have
 /// not changed.
-///
-/// Nodes that predate transactions cannot read it in the log: see
-/// [`Core::transact`](crate::core::Core::transact).
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Transaction {
     /// The watched keys, with the versions that they must still have. Otherwise nothing is done.

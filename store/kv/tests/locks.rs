@@ -188,38 +188,18 @@ pub(crate) async fn the_release_script_of_the_manual_is_accepted_in_any_layout()
     node.stop().await.unwrap();
 }
 
-/// Starts nodes 1 and 2 of three, and acquires a lock. A directory without a cluster id is one that an older
-/// release has created.
-async fn two_of_three(folder: &std::path::Path, upgraded: &[usize]) -> (Vec<Node>, TcpStream) {
-    let mut nodes = Vec::new();
-    for (index, config) in configs(folder).into_iter().take(2).enumerate() {
-        if upgraded.contains(&index) {
-            Node::start(config.clone()).await.unwrap().stop().await.unwrap();
-            std::fs::remove_file(config.data.join("CLUSTER")).unwrap();
-        }
-        nodes.push(Node::start(config).await.unwrap());
-    }
-
-    let mut client = connect(&nodes[0]).await;
-    expect_replies(&mut client, &[("SET lock me NX", "+OK")]).await;
-    (nodes, client)
-}
-
+/// Node 3 has never run. The first releases stored no cluster id, so an upgraded directory may have none.
 #[tokio::test]
-async fn a_majority_of_a_new_cluster_releases_locks() {
+async fn a_majority_releases_locks_even_without_a_cluster_id() {
     let folder = tempfile::tempdir().unwrap();
-    let (_nodes, mut client) = two_of_three(folder.path(), &[]).await;
-    expect_replies(&mut client, &[("DELEX lock IFEQ me", ":1"), ("WATCH lock", "+OK")]).await;
-}
+    let configs = configs(folder.path());
+    Node::start(configs[0].clone()).await.unwrap().stop().await.unwrap();
+    std::fs::remove_file(configs[0].data.join("CLUSTER")).unwrap();
 
-#[tokio::test]
-pub(crate) async fn in_an_upgraded_cluster_the_missing_node_may_be_older() {
-    let check = async |upgraded: &[usize]| {
-        let folder = tempfile::tempdir().unwrap();
-        let (_nodes, mut client) = two_of_three(folder.path(), upgraded).await;
-        expect(&mut client, b"DELEX lock IFEQ me\r\n", b"-ERR node 3 may run an earlier version").await;
-    };
-    tokio::join!(check(&[0]), check(&[1]));
+    let first = Node::start(configs[0].clone()).await.unwrap();
+    let _second = Node::start(configs[1].clone()).await.unwrap();
+    let calls = [("SET lock me NX", "+OK"), ("DELEX lock IFEQ me", ":1"), ("WATCH lock", "+OK")];
+    expect_replies(&mut connect(&first).await, &calls).await;
 }
 
 /// The log entry would contain the value for each of the keys.

@@ -1,13 +1,10 @@
 //! Transactions that depend on keys: WATCH.
 
 use bytes::Bytes;
-use quorate_host::Identity;
 use quorate_kv::{
-    Batch, Condition, End, ExpireWhen, Expiry, Node, NodeConfig, Operation, Query, Reply, Set, SetAnswer,
-    Step, Store, Transaction,
+    Batch, Condition, End, ExpireWhen, Expiry, Operation, Query, Reply, Set, SetAnswer, Step, Store,
+    Transaction,
 };
-use quorate_machine::NodeId;
-
 use tokio::{
     io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader},
     net::TcpStream,
@@ -15,7 +12,7 @@ use tokio::{
 };
 
 use crate::{
-    server::{any_port, connect, expect, start},
+    server::{connect, expect, start},
     session::cluster,
 };
 
@@ -178,23 +175,5 @@ async fn watched_keys_that_exceed_a_log_entry_are_rejected() {
     let expected = b"+OK\r\n+QUEUED\r\n-EXECABORT Transaction discarded because of: it does not fit into one log entry\r\n";
     expect(&mut client, set.as_bytes(), expected).await;
     expect(&mut client, b"GET a\r\nMULTI\r\nEXEC\r\n", b"$-1\r\n+OK\r\n*0\r\n").await;
-    node.stop().await.unwrap();
-}
-
-/// Nodes that predate transactions would skip this one, and their state would diverge.
-#[tokio::test]
-pub(crate) async fn a_node_that_may_be_older_keeps_such_transactions_out_of_the_log() {
-    let folder = tempfile::tempdir().unwrap();
-    let identity = Identity { cluster: "test".to_owned(), node: NodeId(1) };
-    let peers = [(NodeId(1), any_port()), (NodeId(2), any_port())].into();
-    let config = NodeConfig::new(identity, folder.path().join("data"), any_port(), peers).unwrap();
-    let node = Node::start(config).await.unwrap();
-    let mut client = connect(&node).await;
-    let rejected = "-ERR node 2 may run an earlier version, which cannot take part in such a transaction; start or \
-        upgrade it, and try again\r\n";
-    expect(&mut client, b"WATCH a\r\n", rejected.as_bytes()).await;
-
-    let expected = format!("+OK\r\n+QUEUED\r\n+QUEUED\r\n{rejected}");
-    expect(&mut client, b"MULTI\r\nINCR a\r\nTTL a\r\nEXEC\r\n", expected.as_bytes()).await;
     node.stop().await.unwrap();
 }
