@@ -427,42 +427,23 @@ fn an_added_node_with_a_directory_of_an_earlier_cluster_is_rejected_until_that_i
     }
 }
 
-/// The last node of a cluster whose membership has changed continues without the list of initial members, and
-/// the old members reject it.
 #[test]
-fn the_last_node_bootstraps_a_new_cluster() {
-    let mut cluster = Cluster::start(3, 4);
+fn a_node_without_its_initial_members_does_not_start_alone_and_is_rescued() {
+    let mut cluster = Cluster::start(1, 2);
     assert_eq!(Client::open(cluster.client(1)).unwrap().call(&["SET", "a", "kept"]).as_deref(), Some("OK"));
+    cluster.kill(1);
 
-    cluster.start_joining(4, &[1, 2, 3]);
-    cluster.replace(3, 4);
-    cluster.running.clear();
+    let data = cluster.folder.path().join("n1");
+    std::fs::remove_file(data.join("MEMBERS")).unwrap();
+    let rejected = output_of(cluster.serve(1, &[1], &[]));
+    assert_contains(&stderr(&rejected), "dump the directory with `quorate rescue`");
 
-    let initial_members = cluster.folder.path().join("n1").join("MEMBERS");
-    std::fs::remove_file(&initial_members).unwrap();
-    let rejected = output_of(cluster.serve(1, &[1], &["--no-bootstrap"]));
-    assert_contains(
-        &stderr(&rejected),
-        "would start a new cluster, but `no_bootstrap` (--no-bootstrap) is set",
-    );
-
-    for _ in 0..2 {
-        cluster.kill(1);
-        cluster.start_member(1, &[1]);
-        eventually("the old data", || {
-            let value = Client::open(cluster.client(1))?.call(&["GET", "a"])?;
-            (value == "kept").then_some(())
-        });
-        assert_eq!(std::fs::read_to_string(&initial_members).unwrap(), "members 1\n");
-    }
-
-    // Node 2 still has the old membership, which includes node 1. But node 1 now belongs to another cluster.
-    cluster.start_member(2, &[1, 2, 4]);
-    cluster.wait_for_log(2, "refused: the connecting node is not a member");
-    cluster.use_clients(&[1]);
-
-    let _adding = Process::start(quorate(&cluster.arguments(&format!("add 2 {}", cluster.peer(2)))));
-    cluster.wait_for_log(2, "rejecting all messages of a peer that belongs to another cluster");
+    let dump = cluster.folder.path().join("n1.quorate");
+    let dump = dump.to_str().unwrap();
+    success("rescue", &[data.to_str().unwrap(), dump]);
+    cluster.start_member(2, &[2]);
+    success("restore", &[dump, "--client", &cluster.client(2).to_string()]);
+    assert_eq!(Client::open(cluster.client(2)).unwrap().call(&["GET", "a"]).as_deref(), Some("kept"));
 }
 
 #[test]

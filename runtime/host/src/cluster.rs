@@ -4,7 +4,7 @@
 
 use std::{
     collections::BTreeSet,
-    hash::{BuildHasher as _, Hasher as _, RandomState},
+    hash::Hasher as _,
     io,
     path::Path,
     sync::{
@@ -21,7 +21,6 @@ use tokio::sync::watch;
 use crate::{
     Folder, FolderError,
     admission::{Environment, Settings},
-    peer_folders, rejoin,
 };
 
 const CLUSTER: &str = "CLUSTER";
@@ -164,31 +163,13 @@ pub fn begin_from<'a>(
 }
 
 /// Whether the list of initial members (`MEMBERS`) is missing from a data directory that has been used. A
-/// crash cannot cause this, since the list is written before the directory's id. An operator deletes it from
-/// a copy of a directory to start that node alone after a majority is lost permanently.
+/// crash cannot cause this, since the list is written before the directory's id. A directory of the first
+/// release has neither file, so it does not count.
 ///
 /// # Errors
 /// If the directory cannot be read.
 pub fn lacks_founders(data: &Path) -> Result<bool, FolderError> {
     Ok(data.join(ID).exists() && Folder::founders(data)?.is_none())
-}
-
-/// Like [`begin_from`], for a copy of another data directory. Nodes that know the original reject the copy
-/// from now on.
-///
-/// # Errors
-/// If this cannot be written.
-pub fn begin_apart<'a>(
-    folder: &Folder,
-    founders: &BTreeSet<NodeId>,
-    data: impl IntoIterator<Item = &'a [u8]>,
-) -> io::Result<()> {
-    let id = RandomState::new().build_hasher().finish().max(1);
-    let id = FolderId::from_bytes(id.to_le_bytes()).ok_or(io::ErrorKind::InvalidData)?;
-    folder.write_text(ID, &format!("{id}\n"))?;
-    begin_from(folder, founders, data)?;
-    rejoin::forget(folder)?;
-    folder.write_text(peer_folders::PEERS, "")
 }
 
 pub(crate) fn derive_id<'a>(

@@ -29,7 +29,7 @@ use crate::{
     transport::Notice,
 };
 
-pub(crate) const PEERS: &str = "PEERS";
+const PEERS: &str = "PEERS";
 
 /// The ids of some nodes' data directories.
 pub(crate) type FolderIds = BTreeMap<NodeId, FolderId>;

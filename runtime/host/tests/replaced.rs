@@ -3,7 +3,7 @@
 use std::fs;
 
 use crate::common::{Cluster, loopback, soon, wait_until};
-use quorate_host::{Folder, FolderError, Listener, OpenError, RunError, begin_apart, lacks_founders};
+use quorate_host::{Folder, FolderError, Listener, OpenError, RunError, lacks_founders};
 use quorate_machine::{NodeId, Tag};
 
 #[tokio::test]
@@ -62,33 +62,12 @@ pub(crate) async fn messages_of_a_member_with_an_empty_directory_are_rejected() 
     second.stop().await;
 }
 
-/// Node 1 runs on a copy of its directory, from which `begin_apart` has started a separate cluster with the
-/// same members.
 #[tokio::test]
-pub(crate) async fn messages_of_a_copy_that_begins_apart_are_rejected() {
-    let mut cluster = Cluster::new(2);
-    let mut writer = cluster.start(1);
-    let second = cluster.start(2);
-    writer.write(1).await;
-    writer.stop().await;
-
+async fn only_a_directory_with_an_id_can_lack_its_initial_members() {
+    let mut cluster = Cluster::new(1);
+    cluster.start(1).stop().await;
     let path = cluster.data(1);
     assert!(!lacks_founders(&path).unwrap());
-
-    let folder = Folder::open(&path, cluster.config(1).identity).unwrap();
-    begin_apart(&folder, &[NodeId(1), NodeId(2)].into(), [&b"data"[..]]).unwrap();
-    drop(folder);
-    let received = second.metrics.messages_received();
-    let dropped = second.metrics.dropped_other_folder();
-    let copy = cluster.start(1);
-    copy.handle.submit(Tag(2), 2).await.unwrap();
-
-    let is_received = || second.metrics.messages_received() > received;
-    wait_until("a message", || second.metrics.dropped_other_folder() > dropped || is_received()).await;
-    assert_eq!(second.metrics.messages_received(), received);
-
-    copy.stop().await;
-    second.stop().await;
 
     fs::remove_file(path.join("MEMBERS")).unwrap();
     assert!(lacks_founders(&path).unwrap());

@@ -22,7 +22,6 @@ mod query;
 mod reply;
 pub mod rescue;
 pub mod server;
-mod single_node;
 mod store;
 mod transaction;
 mod wall_clock;

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use bytes::Bytes;
 pub use quorate_journal::DroppedTail;
-use quorate_journal::{FolderError, OpenError, ReadOnlyFolder, RunError};
+use quorate_journal::{FolderError, OpenError, ReadOnlyFolder};
 use quorate_raft::{Image, LogId, Raft};
 use quorate_replica::{Broken, replay, write_state};
 use quorate_wire::Postcard;
@@ -62,10 +62,6 @@ pub enum RescueError {
     /// The dump cannot be written.
     #[error(transparent)]
     Dump(#[from] DumpError),
-    /// The data directory cannot be written. Only a [node](crate::Node) that is started on a copy writes to
-    /// it.
-    #[error(transparent)]
-    Write(#[from] RunError),
     /// The file for the dump is in the data directory, or is another name for one of its files.
     #[error("{} belongs to the data directory, which a rescue must not change", path.display())]
     OutputInData {
@@ -102,20 +98,20 @@ pub fn rescue_with_report(data: &Path, file: &Path) -> Result<Report, RescueErro
 
     let (image, dropped_tail) = folder.read_image::<Raft, Postcard>()?;
     drop(folder); // a pipe may block for a long time
-    let summary = write_parts(file, &replay_to_snapshot(&image, PART_BYTES_MAX)?)?;
+    let summary = write_parts(file, &replay_to_snapshot(&image)?)?;
     let LogId { term, index } = last_log_id(&image);
     Ok(Report { rescued: Rescued { summary, term: term.0, entries: index.0 }, dropped_tail })
 }
 
 /// The store after all of a node's log, as a snapshot.
-pub(crate) fn replay_to_snapshot(image: &Image, part_bytes_max: usize) -> Result<Vec<Bytes>, Broken> {
+fn replay_to_snapshot(image: &Image) -> Result<Vec<Bytes>, Broken> {
     let mut store = Store::new();
     replay(&mut store, image)?;
-    write_state(&mut store, part_bytes_max).map_err(Broken::State)
+    write_state(&mut store, PART_BYTES_MAX).map_err(Broken::State)
 }
 
 /// The last entry of a node's log.
-pub(crate) fn last_log_id(image: &Image) -> LogId {
+fn last_log_id(image: &Image) -> LogId {
     let term = image.entries.back().map_or(image.base.term, |entry| entry.term);
     LogId { term, index: image.last() }
 }

@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, fmt::Write as _, io};
 
 use quorate_machine::NodeId;
 
-use crate::{Folder, FolderError, admission::Environment};
+use crate::{FolderError, admission::Environment};
 
 const REJOIN: &str = "REJOIN";
 
@@ -93,9 +93,4 @@ impl Stored {
         stamped.raise(node, stamp);
         stamped
     }
-}
-
-/// Removes all stamps from a directory that begins a new cluster.
-pub(crate) fn forget(folder: &Folder) -> io::Result<()> {
-    folder.write_text(REJOIN, "")
 }
