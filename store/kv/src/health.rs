@@ -11,8 +11,8 @@ use tokio::{
 };
 
 use crate::{
-    core::{Admin, Failure},
-    server::{Desk, RoleView, Task},
+    core::{Command, Failure},
+    server::{Desk, RoleView},
 };
 
 /// After this time without a leader, the log says why. Elections are shorter.
@@ -73,8 +73,9 @@ impl Health {
 
     async fn ask_replica(&self) -> Result<(), NotReady> {
         let (outcome, outcome_receiver) = oneshot::channel();
-        let task = Task::Admin(Admin::CheckReady);
-        self.handle.enter(|desk, _| desk.assign(task, outcome)).await.map_err(|_| NotReady::Stopped)?;
+        let submission =
+            self.handle.enter(|desk, commands| desk.submit(Command::CheckReady, outcome, commands));
+        submission.await.map_err(|_| NotReady::Stopped)?;
 
         match outcome_receiver.await {
             Ok(Ok(_)) => Ok(()),

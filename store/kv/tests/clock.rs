@@ -6,7 +6,7 @@ use quorate_kv::{
     Condition, End, Expiry, Operation, Query, Reply, Set, SetAnswer, Step, Transaction, TtlShape,
     core::{Command, Config, Core, Event},
 };
-use quorate_machine::{Effect, Lab, NodeId, OutboxOf, Tag};
+use quorate_machine::{Lab, NodeId, Tag};
 use quorate_quorum::Voters;
 
 /// The correct wall clock time at the start of a test.
@@ -74,21 +74,9 @@ impl TestCluster {
     /// Executes a transaction on a follower, and returns the replies to its steps.
     fn transact(&mut self, writes: Vec<Operation>) -> Reply {
         let steps = writes.into_iter().map(Step::Write).collect();
-        let follower = NodeId(self.follower());
-        let now = self.lab.now();
-        let tag = Tag(1 << 40);
-        let mut out = OutboxOf::<Core>::new();
-        let core = self.lab.node_mut(follower).unwrap();
-        core.transact(now, tag, self.wall_ms, Transaction { unchanged: Vec::new(), steps }, &mut out);
-
-        for effect in out.drain() {
-            match effect {
-                Effect::Send { to, message } => self.lab.send(follower, to, message),
-                Effect::Emit(Event::Answered { mut replies, .. }) => return replies.remove(0),
-                _ => {}
-            }
-        }
-        self.replies(follower.0, tag).remove(0)
+        let transaction = Transaction { unchanged: Vec::new(), steps };
+        let follower = self.follower();
+        self.submit(follower, Command::Transact { at_ms: self.wall_ms, transaction }).remove(0)
     }
 
     fn advance(&mut self, duration_ms: u64) {

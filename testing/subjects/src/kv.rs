@@ -173,6 +173,7 @@ fn operation_of(command: &Command) -> Option<KvOp<u64>> {
             other => panic!("{other:?} is not written here"),
         },
         Command::Clock { .. } => return None,
+        other => panic!("{other:?} is not submitted here"),
     })
 }
 

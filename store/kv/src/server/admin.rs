@@ -2,13 +2,14 @@
 
 use tokio::sync::oneshot;
 
-use super::{STOPPED, Shared, desk::Task};
-use crate::{core::Admin, reply::Reply};
+use super::{STOPPED, Shared};
+use crate::{core::Command, reply::Reply};
 
 /// Replies once the command has its outcome.
-pub(super) async fn answer(shared: &Shared, command: Admin) -> Reply {
+pub(super) async fn answer(shared: &Shared, command: Command) -> Reply {
+    let is_compaction = command == Command::Compact;
     let (outcome, outcome_receiver) = oneshot::channel();
-    if shared.handle.enter(move |desk, _| desk.assign(Task::Admin(command), outcome)).await.is_err() {
+    if shared.handle.enter(move |desk, commands| desk.submit(command, outcome, commands)).await.is_err() {
         return Reply::error(STOPPED);
     }
 
@@ -24,7 +25,7 @@ pub(super) async fn answer(shared: &Shared, command: Admin) -> Reply {
     }
 
     // After a compaction, only a checkpoint frees the disk space.
-    if command == Admin::Compact {
+    if is_compaction {
         let checkpointed = shared.handle.checkpoint().await;
         if checkpointed.is_err() {
             return Reply::error(STOPPED);

@@ -2,17 +2,19 @@
 
 use std::borrow::Cow;
 
+use quorate_host::Commands;
 use tokio::sync::oneshot;
 
 use super::{
     STOPPED, Shared,
-    desk::{Desk, Task},
+    desk::Desk,
 };
 use crate::{
-    core::Failure,
+    core::{Command, Failure},
     operation::Operation,
     reply::{Reply, lines},
     transaction::Transaction,
+    wall_clock,
 };
 
 /// The reply to each step, or `None` if a watched key has changed, or else the error line.
@@ -44,9 +46,12 @@ impl Shared {
 
         let has_steps = matches!(atomic, Atomic::Transaction(_));
         let (outcome, outcome_receiver) = oneshot::channel();
-        let submit = |desk: &mut Desk, _: &mut _| match atomic {
+        let submit = |desk: &mut Desk, commands: &mut Commands<Command>| match atomic {
             Atomic::Operations(operations) => desk.write_atomically(operations, outcome),
-            Atomic::Transaction(transaction) => desk.assign(Task::Transact(transaction), outcome),
+            Atomic::Transaction(transaction) => {
+ let at_ms = wall_clock::stamp_ms(commands.wall_clock());
+ desk.submit(Command::Transact { at_ms, transaction }, outcome, commands);
+ }
         };
         self.handle.enter(submit).await.map_err(|_| STOPPED)?;
 

@@ -11,9 +11,9 @@ use quorate_raft::{Members, Role};
 use quorate_replica::{Change, Member, MemberRole};
 use tokio::sync::oneshot;
 
-use super::{STOPPED, Shared, admin, desk::Task};
+use super::{STOPPED, Shared, admin};
 use crate::{
-    core::{Admin, Core},
+    core::{Command, Core},
     number,
     reply::Reply,
 };
@@ -35,7 +35,7 @@ pub(super) enum Request {
     Add(NodeId, Address),
     Remove(NodeId),
     Replace(NodeId, NodeId, Address),
-    Admin(Admin),
+    Admin(Command),
 }
 
 /// Whether this is `QUORATE`, whatever its arguments.
@@ -48,10 +48,10 @@ pub(super) fn parse(words: &[Bytes]) -> Result<Request, Reply> {
     let [_, subcommand, rest @ ..] = words else { return Err(Reply::error(USAGE)) };
     let action = rest.first().map(|word| word.to_ascii_uppercase()).unwrap_or_default();
     match (subcommand.to_ascii_uppercase().as_slice(), action.as_slice(), rest) {
-        (b"TRANSFER", _, []) => Ok(Request::Admin(Admin::Transfer(None))),
-        (b"TRANSFER", _, [id]) => Ok(Request::Admin(Admin::Transfer(Some(node(id)?)))),
-        (b"OK-TO-STOP", _, [id]) => Ok(Request::Admin(Admin::OkToStop(node(id)?))),
-        (b"COMPACT", _, []) => Ok(Request::Admin(Admin::Compact)),
+        (b"TRANSFER", _, []) => Ok(Request::Admin(Command::TransferLeadership(None))),
+        (b"TRANSFER", _, [id]) => Ok(Request::Admin(Command::TransferLeadership(Some(node(id)?)))),
+        (b"OK-TO-STOP", _, [id]) => Ok(Request::Admin(Command::OkToStop(node(id)?))),
+        (b"COMPACT", _, []) => Ok(Request::Admin(Command::Compact)),
         (b"MEMBERS", _, []) => Ok(Request::List),
         (b"MEMBERS", b"ADD", [_, id, at]) => Ok(Request::Add(node(id)?, address(at)?)),
         (b"MEMBERS", b"REMOVE", [_, id]) => Ok(Request::Remove(node(id)?)),
@@ -115,7 +115,8 @@ async fn change(shared: &Shared, add: Option<(NodeId, Address)>, remove: Option<
     let add = add.map(|(id, address)| (id, address.to_string().into()));
     let change = Change { add: add.into_iter().collect(), remove: remove.into_iter().collect() };
     let (outcome, outcome_receiver) = oneshot::channel();
-    let entered = shared.handle.enter(|desk, _| desk.assign(Task::Change(change), outcome)).await;
+    let entered =
+        shared.handle.enter(|desk, commands| desk.submit(Command::Change(change), outcome, commands)).await;
     if entered.is_err() {
         return Reply::error(STOPPED);
     }
