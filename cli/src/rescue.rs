@@ -4,7 +4,7 @@ use std::{path::PathBuf, process::ExitCode};
 
 use clap::Args;
 use quorate_host::FolderError;
-use quorate_kv::rescue::{Report, RescueError, Rescued, rescue_with_report};
+use quorate_kv::rescue::{RescueError, Rescued, rescue};
 
 use crate::{
     dump,
@@ -40,8 +40,8 @@ pub(crate) struct Options {
 pub(crate) fn run(options: &Options) -> Result<ExitCode, Problem> {
     let Options { data, file } = options;
     let file = dump::destination(file)?;
-    let Report { rescued: Rescued { summary, term, entries }, dropped_tail, .. } =
-        rescue_with_report(data, file).map_err(|error| explain(&error))?;
+    let Rescued { summary, term, entries, dropped_tail, .. } =
+        rescue(data, file).map_err(|error| explain(&error))?;
     let keys = format_count(summary.keys);
     let bytes = format_count(summary.bytes);
     dump::print_status(

@@ -42,7 +42,7 @@ pub(crate) struct Options {
 pub(crate) async fn run(options: Options) -> Result<ExitCode, Problem> {
     let Options { file, client, access } = &options;
     let file = if file.as_os_str() == "-" { Path::new("/dev/stdin") } else { file };
-    let summary = quorate_kv::dump::restore_to(dump::server(client, access)?, file)
+    let summary = quorate_kv::dump::restore(dump::server(client, access)?, file)
         .await
         .map_err(|error| explain(&error, client, access))?;
     let keys = format_count(summary.keys);

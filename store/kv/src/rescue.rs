@@ -19,7 +19,8 @@ use crate::{
 const PART_BYTES_MAX: usize = 1 << 20;
 
 /// What was recovered from a data directory.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
 pub struct Rescued {
     /// The keys in the dump.
     pub summary: Summary,
@@ -31,14 +32,6 @@ pub struct Rescued {
     pub term: u64,
     /// The index of the last entry in the node's log.
     pub entries: u64,
-}
-
-/// What a rescue has saved, and what it has left out.
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct Report {
-    /// What the dump contains.
-    pub rescued: Rescued,
     /// A torn, corrupt or missing end of the write-ahead log (WAL), which the dump does not include.
     pub dropped_tail: Option<DroppedTail>,
 }
@@ -70,26 +63,16 @@ pub enum RescueError {
     },
 }
 
-/// Like [`rescue_with_report`], but only logs a warning about a dropped tail.
-///
-/// # Errors
-/// [`RescueError`]
-pub fn rescue(data: &Path, file: &Path) -> Result<Rescued, RescueError> {
-    let Report { rescued, dropped_tail } = rescue_with_report(data, file)?;
-    if let Some(dropped) = dropped_tail {
-        tracing::warn!("{dropped}");
-    }
-    Ok(rescued)
-}
-
 /// Dumps the store of a stopped node from its data directory, including its whole log. The dump can lack
 /// acknowledged writes that only other nodes had, and can include writes whose outcome was unknown.
+///
+/// A torn or corrupt tail of the WAL is left out, and logged as a warning.
 ///
 /// The directory is opened read-only, so its disk may be full or read-only. `file` must be outside of it.
 ///
 /// # Errors
 /// [`RescueError`]. Corruption before the tail of the WAL is an error that names the file and the byte.
-pub fn rescue_with_report(data: &Path, file: &Path) -> Result<Report, RescueError> {
+pub fn rescue(data: &Path, file: &Path) -> Result<Rescued, RescueError> {
     let folder = ReadOnlyFolder::open(data)?.ok_or(RescueError::NoNode)?;
     let unreadable = |source| FolderError::Unwritable { path: data.to_owned(), source };
     if output::would_change(file, data).map_err(unreadable)? {
@@ -98,9 +81,13 @@ pub fn rescue_with_report(data: &Path, file: &Path) -> Result<Report, RescueErro
 
     let (image, dropped_tail) = folder.read_image::<Raft, Postcard>()?;
     drop(folder); // a pipe may block for a long time
+    if let Some(dropped) = &dropped_tail {
+        tracing::warn!("{dropped}");
+    }
+
     let summary = write_parts(file, &replay_to_snapshot(&image)?)?;
     let LogId { term, index } = last_log_id(&image);
-    Ok(Report { rescued: Rescued { summary, term: term.0, entries: index.0 }, dropped_tail })
+    Ok(Rescued { summary, term: term.0, entries: index.0, dropped_tail })
 }
 
 /// The store after all of a node's log, as a snapshot.

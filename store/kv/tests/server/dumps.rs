@@ -22,7 +22,7 @@ async fn a_dump_names_the_cause_of_a_failed_connection() {
         (&secured, None, "requires TLS"),
     ] {
         let server = dump::Server { address: node.client_address().to_string(), tls, password: None };
-        let error = dump::dump_from(server, &folder.path().join("dump")).await.unwrap_err();
+        let error = dump::dump(server, &folder.path().join("dump")).await.unwrap_err();
         assert!(error.to_string().contains(cause), "{cause}: {error}");
     }
 
