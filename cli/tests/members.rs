@@ -446,6 +446,37 @@ fn a_node_without_its_initial_members_does_not_start_alone_and_is_rescued() {
     assert_eq!(Client::open(cluster.client(2)).unwrap().call(&["GET", "a"]).as_deref(), Some("kept"));
 }
 
+/// Connects to node 1 as node 2 of the first release, which sends messages without a notice. Returns when node 1
+/// has closed the connection.
+fn connect_without_a_notice(cluster: &Cluster) {
+    // The magic bytes, the protocol, the cluster's name, the sender, the receiver and the incarnation.
+    let introduction: &[u8] = b"quorate\n\x01\x07quorate\x02\x01\x01";
+    let mut frames = Vec::new();
+    for body in [introduction, b"a message"] {
+        quorate_wire::frame::encode(u32::MAX, &mut frames, |frame| frame.write_all(body)).unwrap();
+    }
+
+    let mut stream = TcpStream::connect(("127.0.0.1", cluster.peer(1))).unwrap();
+    stream.write_all(&frames).unwrap();
+    io::copy(&mut stream, &mut io::sink()).unwrap();
+}
+
+#[test]
+fn a_peer_of_an_unsupported_version_is_logged_once_with_the_remedy() {
+    let mut cluster = Cluster::start(0, 2);
+    cluster.start_member(1, &[1, 2]);
+    connect_without_a_notice(&cluster);
+    connect_without_a_notice(&cluster);
+    cluster.wait_for_log(1, "upgrade all nodes to 0.1.13 first");
+
+    // Once the peer is upgraded, it is accepted.
+    cluster.start_member(2, &[1, 2]);
+    wait_for_a_leader_among(&cluster.running[&1], &[1, 2]);
+
+    let log = cluster.running[&1].output();
+    assert_eq!(log.matches("upgrade all nodes to 0.1.13 first").count(), 1, "{log}");
+}
+
 #[test]
 fn transfer_compact_and_ok_to_stop_work_and_wait_for_no_hung_node() {
     let mut nodes = Nodes::start(3);

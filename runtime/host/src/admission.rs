@@ -82,7 +82,7 @@ impl Admission {
             rejected: self.folders.rejected(),
             protocol: Vec::new(),
             version: 0,
-            status: Some(status),
+            status,
             sources: SourceList::new(),
         }
     }
@@ -99,7 +99,7 @@ impl Admission {
     pub fn on_notice(&self, peer: NodeId, notice: &Notice) -> io::Result<Trust> {
         let _checking = self.checking.lock().unwrap_or_else(PoisonError::into_inner);
         self.rejoin.on_notice(peer, notice)?;
-        if self.rejoin.is_undecided() || notice.is_undecided() {
+        if self.rejoin.is_undecided() || notice.status.is_undecided {
             return Ok(Trust::Deferred);
         }
 
@@ -151,13 +151,13 @@ impl Admission {
             return Ok(if is_leftover { Trust::OtherBootstrap } else { Trust::OwnIsOutdated });
         }
 
-        match rejoin.merge(peer, notice.status.as_ref())? {
+        match rejoin.merge(peer, &notice.status)? {
             Age::OwnIsOutdated => return Ok(Trust::OwnIsOutdated),
             Age::PeerIsOutdated => return Ok(Trust::PeerIsOutdated),
             Age::Current => {}
         }
 
-        let stamp = notice.stamp();
+        let stamp = notice.status.stamp;
         if stamp.is_some() {
             folders.replace(peer, notice.folder)?;
             return Ok(Trust::Accepted { stamp });

@@ -123,18 +123,27 @@ async fn a_bad_frame_ends_its_connection_and_is_counted() {
     node.stop().await;
 }
 
+/// Early releases begin with a message, or with a notice that has only a directory id, no known one, and a clock.
 #[tokio::test]
-async fn a_host_of_an_earlier_version_which_sends_no_notice_is_accepted() {
-    let mut cluster = Cluster::new(2);
-    let node = cluster.start(1);
-    let introduction = capture_introduction(&cluster).await;
-    let mut stream = connect(cluster.addresses[&NodeId(1)], &introduction).await;
-    let acknowledgement = 7_u64.to_le_bytes();
-    stream.write_all(&frame_with(&acknowledgement)).await.unwrap();
-    wait_until("the message", || node.metrics.messages_received() == 1).await;
-    assert_eq!(node.metrics.dropped_other_folder(), 0);
+pub(crate) async fn a_connection_that_begins_without_a_complete_notice_is_closed() {
+    let acknowledgement = frame_with(&7_u64.to_le_bytes());
+    let short_notice = frame_with(&[&NOTICE_PREFIX[..], b"host", &[7; 8], &[0; 16]].concat());
 
-    node.stop().await;
+    for first_frame in [&acknowledgement, &short_notice] {
+        let mut cluster = Cluster::new(2);
+        let node = cluster.start(1);
+        let introduction = capture_introduction(&cluster).await;
+        let mut stream = connect(cluster.addresses[&NodeId(1)], &introduction).await;
+        stream.write_all(&[&first_frame[..], &acknowledgement].concat()).await.unwrap();
+
+        let messages = || node.metrics.messages_received() + node.metrics.dropped_other_folder();
+        wait_until("the frames", || node.metrics.frames_bad() > 0 || messages() > 0).await;
+        assert_eq!(messages(), 0);
+        assert!(!node.handle.has_met(NodeId(2)));
+
+        wait_until_closed(stream).await;
+        node.stop().await;
+    }
 }
 
 #[tokio::test]

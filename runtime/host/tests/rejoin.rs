@@ -8,11 +8,9 @@ use std::fs;
 
 use quorate_host::{Network, Standing};
 use quorate_machine::{NodeId, Tag};
-use tokio::io::AsyncWriteExt as _;
 
 use crate::{
-    common::{NOTICE_PREFIX, Start, frame_with},
-    network::{capture_introduction, connect},
+    common::Start,
     site::{
         ALL, FIVE, Launch, Site, assert_stops, assert_waits, empty_of_five, launch, member_of_five,
         poll_until, receive_more_notices, start_of, stop_all, wait_for_decision, wait_for_stamp,
@@ -166,39 +164,6 @@ pub(crate) async fn a_node_with_another_list_of_members_does_not_rejoin() {
 
     assert_waits(&third, "lists other nodes").await;
     stop_all([leader, second, third, fourth]).await;
-}
-
-/// Asserts that node 3 does not rejoin, although the leader has a quorum. The test plays node 2 as an earlier
-/// version, which sends the leader a frame with this body.
-async fn assert_waits_beside_an_old_peer(body: &[u8]) {
-    let mut site = Site::new(5);
-    let leader = site.start(member_of_five(1, Standing::Leading));
-
-    let introduction = capture_introduction(&site.cluster).await;
-    let mut old = connect(site.cluster.addresses[&NodeId(1)], &introduction).await;
-    old.write_all(&frame_with(body)).await.unwrap();
-    poll_until("the frame", async || {
-        leader.handle.has_met(NodeId(2)) || leader.metrics.messages_received() > 0
-    })
-    .await;
-
-    let [fourth, fifth] = [4, 5].map(|node| site.start(member_of_five(node, Standing::Following)));
-    let third = site.start(empty_of_five(3));
-    assert_waits(&third, "0.1.4 or later").await;
-    stop_all([leader, third, fourth, fifth]).await;
-}
-
-#[tokio::test]
-pub(crate) async fn a_node_does_not_rejoin_while_the_leader_has_a_peer_of_an_earlier_version() {
-    // The shortest notice of a release: a directory id, no known one, and a clock.
-    let notice = [&NOTICE_PREFIX[..], b"host", &[7; 8], &[0; 16]].concat();
-    assert_waits_beside_an_old_peer(&notice).await;
-}
-
-#[tokio::test]
-pub(crate) async fn a_node_does_not_rejoin_while_the_leader_has_a_peer_that_sends_no_notices() {
-    let acknowledgement = [0; 8];
-    assert_waits_beside_an_old_peer(&acknowledgement).await;
 }
 
 /// Node 3 is an initial member in the first round, and a joining node in the second.

@@ -22,15 +22,13 @@ pub(crate) struct Status {
     /// Whether the sender is a leader, knows that the receiver is undecided, and is connected to a quorum of
     /// voters that are neither undecided nor rejoining.
     pub(crate) has_quorum: bool,
-    /// Whether the sender is connected to a peer that sends no status.
-    pub(crate) has_old_peer: bool,
     /// A hash of the initial members, if the sender is one of them and they are still the members.
     pub(crate) founders: Option<ClusterId>,
     /// The stamp of the sender's directory, if it has replaced a lost one.
     pub(crate) stamp: Option<u64>,
     /// The highest stamp that the sender knows of each node, including itself.
     pub(crate) stamps: Stamps,
-    /// The directories by which the sender knows the members. Version 0.1.4 sends them only with `has_quorum`.
+    /// The directories by which the sender knows the members.
     pub(crate) directories: FolderIds,
 }
 
@@ -42,17 +40,16 @@ pub(super) struct Report {
     /// The directory by which the peer knows this node.
     pub(super) known: Option<FolderId>,
     pub(super) cluster: Option<ClusterId>,
-    /// `None` if the peer runs version 0.1.3 or earlier.
-    pub(super) status: Option<Status>,
+    pub(super) status: Status,
 }
 
 impl Report {
-    pub(super) fn is_undecided(&self) -> bool {
-        self.status.as_ref().is_some_and(|status| status.is_undecided)
+    pub(super) const fn is_undecided(&self) -> bool {
+        self.status.is_undecided
     }
 
-    pub(super) fn is_leader(&self) -> bool {
-        self.status.as_ref().is_some_and(|status| status.is_leader)
+    pub(super) const fn is_leader(&self) -> bool {
+        self.status.is_leader
     }
 
     /// Whether the peer knows this node by another directory than `own`.
@@ -98,14 +95,8 @@ impl Observer {
             return Decision::Wait(Reason::NoRejoin);
         }
 
-        // Such a peer stores no stamps, so it would accept the lost directory if that came back.
-        let is_old = |report: &Report| report.status.as_ref().is_none_or(|status| status.has_old_peer);
-        if reports.values().any(is_old) {
-            return Decision::Wait(Reason::OldRelease);
-        }
-
         for (peer, report) in reports.iter().filter(|(_, report)| self.has_same_list(report)) {
-            let Some(status) = &report.status else { continue };
+            let status = &report.status;
 
             // A leader that has just lost its quorum can admit no node, and is about to step down. A stamp would
             // then only keep the old directory from returning.
@@ -128,12 +119,12 @@ impl Observer {
 
     /// Whether the report shows that this node's cluster has had a leader.
     pub(super) fn shows_start(&self, report: &Report) -> bool {
-        self.has_same_list(report) && report.status.as_ref().is_some_and(|status| status.has_started)
+        self.has_same_list(report) && report.status.has_started
     }
 
     /// Whether the peer is an initial member of a cluster with the same initial members.
     pub(super) fn is_fellow_founder(&self, report: &Report) -> bool {
-        report.status.as_ref().is_some_and(|status| status.founders == Some(self.founders_id))
+        report.status.founders == Some(self.founders_id)
     }
 
     /// All must answer, because a majority may never have met this node's lost directory. And each must have
@@ -151,8 +142,7 @@ impl Observer {
     /// Until the membership has changed, the log need not contain it. A node with another list would then count
     /// the votes of other nodes than its cluster does.
     fn has_same_list(&self, report: &Report) -> bool {
-        let listed = report.status.as_ref().and_then(|status| status.founders);
-        let is_same = listed.is_none_or(|listed| listed == self.founders_id);
+        let is_same = report.status.founders.is_none_or(|listed| listed == self.founders_id);
         is_same || self.is_joining() || report.cluster == Some(self.founders_id)
     }
 

@@ -34,8 +34,7 @@ impl History<'_> {
 
     /// Whether the sender knows a third node by the same directory as this node does.
     fn has_common_peer(&self, notice: &Notice) -> bool {
-        let Some(status) = &notice.status else { return false };
-        status.directories.iter().any(|(node, id)| self.folders.of(*node) == Some(*id))
+        notice.status.directories.iter().any(|(node, id)| self.folders.of(*node) == Some(*id))
     }
 
     /// Whether this node and most of the peers that it has met know each other by other directories. Then it is

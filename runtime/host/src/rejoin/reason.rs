@@ -14,7 +14,6 @@ pub(crate) enum Reason {
     NotAdmitted,
     /// The cluster has started, and a peer knows this node by another directory.
     NoLeader,
-    OldRelease,
     OtherList,
     Unwritable,
     Rejoining,
@@ -51,9 +50,6 @@ impl Reason {
             Self::NoLeader => {
                 "this node has lost its data directory, and cannot rejoin until the other members have elected a leader without it. \
                  If a majority has lost its data, the cluster stays down: put the lost directories back, or restore it as a new cluster"
-            }
-            Self::OldRelease => {
-                "this node has an empty data directory, and cannot rejoin until all members run quorate 0.1.4 or later"
             }
             Self::OtherList => {
                 "this node has an empty data directory, and lists other nodes than the members of its cluster: correct the list, and \

@@ -30,7 +30,7 @@ impl Relation {
         peer: NodeId,
         notice: &Notice,
     ) -> Self {
-        let reported = notice.status.as_ref().map(|status| status.stamps.clone()).unwrap_or_default();
+        let reported = &notice.status.stamps;
         if stored.highest.is_empty() && reported.is_empty() {
             return Self::Related;
         }

@@ -33,6 +33,8 @@ struct PeerConnection {
     connection: watch::Sender<u64>,
     /// Whether the peer has been rejected for its incarnation since its last connection.
     is_outdated: bool,
+    /// Whether the peer runs a version that is not supported.
+    is_unsupported: bool,
     /// Whether this node is connected to the peer.
     is_connected: bool,
     /// Changes when the peer's system no longer answers.
@@ -120,6 +122,17 @@ impl PeerRegistry {
         self.lock().allowed.get(&peer).is_some_and(|state| state.is_outdated)
     }
 
+    /// Records whether the peer runs a version that is not supported.
+    pub(crate) fn set_unsupported(&self, peer: NodeId, is_unsupported: bool) {
+        if let Some(state) = self.lock().allowed.get_mut(&peer) {
+            state.is_unsupported = is_unsupported;
+        }
+    }
+
+    pub(crate) fn is_unsupported(&self, peer: NodeId) -> bool {
+        self.lock().allowed.get(&peer).is_some_and(|state| state.is_unsupported)
+    }
+
     /// Resets the peer's incarnation, because the newest connection came from a node with the same id in
     /// another cluster. That node's higher incarnation would cause the real peer to be rejected.
     pub(crate) fn forget_incarnation(&self, peer: NodeId) {
@@ -196,6 +209,7 @@ impl Entries {
             source: None,
             connection: watch::Sender::new(0),
             is_outdated: false,
+            is_unsupported: false,
             is_connected: false,
             unresponsive: watch::Sender::new(()),
             accepted: watch::Sender::new(()),
