@@ -1,6 +1,6 @@
 //! A small HTTP server for metrics and health checks.
 
-use std::{io, pin::Pin, sync::Arc, time::Duration};
+use std::{fmt, io, pin::Pin, sync::Arc, time::Duration};
 
 use quorate_machine::NodeId;
 use tokio::{
@@ -26,11 +26,69 @@ type Health = Result<(), String>;
 
 type Probe = Pin<Box<dyn Future<Output = Health> + Send>>;
 
-/// The functions that write the pages.
-struct Pages {
+/// What [`serve_pages`] serves: metrics, and optionally a health check and a readiness check.
+pub struct Pages {
     metrics: Box<dyn Fn() -> String + Send + Sync>,
     health: Option<Box<dyn Fn() -> Health + Send + Sync>>,
     ready: Option<Box<dyn Fn() -> Probe + Send + Sync>>,
+    is_public: bool,
+    node: Option<NodeId>,
+}
+
+impl Pages {
+    /// Serves `GET /metrics` with the text that `metrics` returns.
+    pub fn new(metrics: impl Fn() -> String + Send + Sync + 'static) -> Self {
+        Self { metrics: Box::new(metrics), health: None, ready: None, is_public: false, node: None }
+    }
+
+    /// Also serves `GET /health` with status 200, or with status 503 and the error that `health` returns.
+    #[must_use]
+    pub fn with_health(self, health: impl Fn() -> Result<(), String> + Send + Sync + 'static) -> Self {
+        Self { health: Some(Box::new(health)), ..self }
+    }
+
+    /// Also serves `GET /ready`, in the same way as `/health`. A check that takes 4.5 s has failed.
+    #[must_use]
+    pub fn with_ready<R>(self, ready: impl Fn() -> R + Send + Sync + 'static) -> Self
+    where
+        R: Future<Output = Result<(), String>> + Send + 'static,
+    {
+        Self { ready: Some(Box::new(move || Box::pin(ready()))), ..self }
+    }
+
+    /// Allows a listener beyond loopback ([`Listener::bind_any`]), for Prometheus, a load balancer or a kubelet on
+    /// another host. There is neither TLS nor authentication: anyone who can reach the port can read the pages.
+    #[must_use]
+    pub fn with_public_access(self, is_public: bool) -> Self {
+        Self { is_public, ..self }
+    }
+
+    /// Names this node in the log lines of the server.
+    #[must_use]
+    pub fn with_node(self, node: NodeId) -> Self {
+        Self { node: Some(node), ..self }
+    }
+
+    async fn page(&self, path: &[u8]) -> Response {
+        match (path, &self.health, &self.ready) {
+            (b"/metrics", ..) => Response::new("200 OK", (self.metrics)()),
+            (b"/health", Some(health), _) => health_page(health()),
+            (b"/ready", _, Some(ready)) => {
+                let outcome = timeout(PROBE_MAX, ready()).await;
+                health_page(outcome.unwrap_or_else(|_| Err("the readiness check has timed out".to_owned())))
+            }
+            (_, None, None) => Response::new("404 Not Found", "the only page is /metrics\n"),
+            (_, Some(_), None) => Response::new("404 Not Found", "the pages are /metrics and /health\n"),
+            (_, None, Some(_)) => Response::new("404 Not Found", "the pages are /metrics and /ready\n"),
+            _ => Response::new("404 Not Found", "the pages are /metrics, /health and /ready\n"),
+        }
+    }
+}
+
+impl fmt::Debug for Pages {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Pages").field("is_public", &self.is_public).finish_non_exhaustive()
+    }
 }
 
 struct Response {
@@ -44,10 +102,8 @@ impl Response {
     }
 }
 
-/// Serves `GET /metrics` with the text that `source` returns, for as long as this future is polled. Each
-/// connection gets one response.
-///
-/// `HEAD` and `OPTIONS` get the same status as `GET`. A query string is ignored.
+/// Serves `GET /metrics` with the text that `source` returns, for as long as this future is polled.
+/// [`serve_pages`] also serves health checks, and other hosts.
 ///
 /// # Errors
 /// If the listener is not on loopback, or cannot be registered with the runtime.
@@ -55,59 +111,22 @@ pub async fn serve_metrics<F>(listener: Listener, source: F) -> io::Result<()>
 where
     F: Fn() -> String + Send + Sync + 'static,
 {
-    require_loopback(listener.address()).map_err(io::Error::other)?;
-    serve(listener, None, Pages { metrics: Box::new(source), health: None, ready: None }).await
+    serve_pages(listener, Pages::new(source)).await
 }
 
-/// Like [`serve_metrics`], and serves `GET /health` with status 200, or with status 503 and the error that
-/// `health` returns.
+/// Serves these pages over HTTP, for as long as this future is polled. Each connection gets one response.
+///
+/// `HEAD` and `OPTIONS` get the same status as `GET`. A query string is ignored.
 ///
 /// # Errors
-/// If the listener is not on loopback, or cannot be registered with the runtime.
-pub async fn serve_metrics_and_health<F, H>(listener: Listener, source: F, health: H) -> io::Result<()>
-where
-    F: Fn() -> String + Send + Sync + 'static,
-    H: Fn() -> Result<(), String> + Send + Sync + 'static,
-{
-    require_loopback(listener.address()).map_err(io::Error::other)?;
-    serve_public_metrics_and_health(listener, source, health).await
-}
+/// If the listener is not on loopback although the pages are not [public](Pages::with_public_access), or if it cannot
+/// be registered with the runtime.
+pub async fn serve_pages(listener: Listener, pages: Pages) -> io::Result<()> {
+    if !pages.is_public {
+        require_loopback(listener.address()).map_err(io::Error::other)?;
+    }
 
-/// Like [`serve_metrics_and_health`], on any address ([`Listener::bind_any`]), for Prometheus, a load
-/// balancer or a kubelet on another host. There is neither TLS nor authentication: anyone who can reach the
-/// port can read both pages.
-///
-/// # Errors
-/// If the listener cannot be registered with the runtime.
-pub async fn serve_public_metrics_and_health<F, H>(listener: Listener, source: F, health: H) -> io::Result<()>
-where
-    F: Fn() -> String + Send + Sync + 'static,
-    H: Fn() -> Result<(), String> + Send + Sync + 'static,
-{
-    let pages = Pages { metrics: Box::new(source), health: Some(Box::new(health)), ready: None };
-    serve(listener, None, pages).await
-}
-
-/// Like [`serve_public_metrics_and_health`], and serves `GET /ready` in the same way as `/health`. For
-/// `quorate-kv`; not part of the public API.
-#[doc(hidden)]
-pub async fn serve_metrics_and_probes<R: Future<Output = Result<(), String>> + Send + 'static>(
-    listener: Listener,
-    node: NodeId,
-    source: impl Fn() -> String + Send + Sync + 'static,
-    health: impl Fn() -> Result<(), String> + Send + Sync + 'static,
-    ready: impl Fn() -> R + Send + Sync + 'static,
-) -> io::Result<()> {
-    let pages = Pages {
-        metrics: Box::new(source),
-        health: Some(Box::new(health)),
-        ready: Some(Box::new(move || Box::pin(ready()))),
-    };
-    serve(listener, Some(node), pages).await
-}
-
-async fn serve(listener: Listener, node: Option<NodeId>, pages: Pages) -> io::Result<()> {
-    let mut listener = RetryingListener::new(listener, node)?;
+    let mut listener = RetryingListener::new(listener, pages.node)?;
     let pages = Arc::new(pages);
     let mut exchanges = JoinSet::new();
 
@@ -158,22 +177,6 @@ async fn exchange(mut stream: TcpStream, pages: &Pages) -> io::Result<()> {
 /// Probes that are shell scripts often end their lines without CR.
 fn has_empty_line(request: &[u8]) -> bool {
     request.split_inclusive(|&byte| byte == b'\n').any(|line| matches!(line, b"\n" | b"\r\n"))
-}
-
-impl Pages {
-    async fn page(&self, path: &[u8]) -> Response {
-        match (path, &self.health, &self.ready) {
-            (b"/metrics", ..) => Response::new("200 OK", (self.metrics)()),
-            (b"/health", Some(health), _) => health_page(health()),
-            (b"/ready", _, Some(ready)) => {
-                let outcome = timeout(PROBE_MAX, ready()).await;
-                health_page(outcome.unwrap_or_else(|_| Err("the readiness check has timed out".to_owned())))
-            }
-            (_, None, _) => Response::new("404 Not Found", "the only page is /metrics\n"),
-            (_, _, None) => Response::new("404 Not Found", "the pages are /metrics and /health\n"),
-            _ => Response::new("404 Not Found", "the pages are /metrics, /health and /ready\n"),
-        }
-    }
 }
 
 fn health_page(health: Health) -> Response {

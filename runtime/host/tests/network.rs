@@ -6,7 +6,7 @@ use crate::common::{
     CLUSTER, Cluster, NOTICE_PREFIX, Node, acceptance, frame_with, loopback, soon, wait_until,
 };
 use bytes::{Bytes, BytesMut};
-use quorate_host::{AddressError, Config, Identity, Listener, OpenError};
+use quorate_host::{AddressError, Config, Identity, Listener, OpenError, Pages, serve_pages};
 use quorate_machine::{NodeId, Tag};
 use quorate_wire::frame;
 use tokio::{
@@ -221,8 +221,8 @@ async fn metrics_are_served_over_http() {
     let address = listener.address();
     let metrics = std::sync::Arc::clone(&node.metrics);
     let health = || Err("no leader".to_owned());
-    let pages = quorate_host::serve_metrics_and_health(listener, move || metrics.prometheus(), health);
-    let server = tokio::spawn(pages);
+    let pages = Pages::new(move || metrics.prometheus()).with_health(health);
+    let server = tokio::spawn(serve_pages(listener, pages));
 
     let page = http_request(address, "GET /metrics HTTP/1.1\r\nHost: localhost\r\n\r\n").await;
     assert!(page.starts_with("HTTP/1.1 200 OK\r\n"), "{page}");
@@ -244,8 +244,8 @@ async fn the_usual_probes_get_the_status_of_the_page() {
     for (health, status) in [(Ok(()), "HTTP/1.1 200 "), (Err("no leader".to_owned()), "HTTP/1.1 503 ")] {
         let listener = Listener::bind(loopback()).unwrap();
         let address = listener.address();
-        let pages = quorate_host::serve_metrics_and_health(listener, String::new, move || health.clone());
-        let server = tokio::spawn(pages);
+        let pages = Pages::new(String::new).with_health(move || health.clone());
+        let server = tokio::spawn(serve_pages(listener, pages));
 
         for probe in ["HEAD /health", "OPTIONS /health", "GET /health?from=balancer"] {
             let page = http_request(address, &format!("{probe} HTTP/1.0\r\n\r\n")).await;

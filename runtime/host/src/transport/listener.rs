@@ -60,7 +60,7 @@ impl Listener {
     /// Binds any address. The code that accepts connections must encrypt and authenticate them: a
     /// [`Host`](crate::Host) needs [`Network::with_certificates`](crate::Network::with_certificates), and
     /// [`serve_metrics`](crate::serve_metrics) rejects such a listener. The exception is
-    /// [`serve_public_metrics_and_health`](crate::serve_public_metrics_and_health).
+    /// [`Pages::with_public_access`](crate::Pages::with_public_access).
     ///
     /// # Errors
     /// [`AddressError::Bind`]
