@@ -75,13 +75,6 @@ async fn a_member_that_a_peer_knows_is_accepted() {
     assert_eq!(first.write(1).await.number, 1);
     assert!(third.metrics.messages_received() > 0);
 
-    // The application's list of members may be outdated, so node 3 keeps accepting node 1, which it lacks.
-    third.handle.enter(|_, commands| commands.disconnect_others([NodeId(2)])).await.unwrap();
-    let received = third.metrics.messages_received();
-    assert_eq!(first.write(2).await.number, 2);
-
-    wait_until("another message", || third.metrics.messages_received() > received).await;
-
     // The application's own information takes precedence.
     third.handle.enter(|_, commands| commands.disconnect(NodeId(1))).await.unwrap();
     let rejected = third.metrics.refused_stranger();

@@ -46,13 +46,12 @@ pub use quorate_wire::{Codec, Postcard};
 pub use crate::directory::Directory;
 pub use crate::{
     error::{JournalFolderError, OpenError, RunError, WriteError},
-    folder::{FORMAT_VERSION, Folder, FolderError, FolderId, Identity},
+    folder::{Folder, FolderError, FolderId, Identity},
     inbox::{Ended, Inbox},
     journal::Journal,
     limits::Limits,
     open::Recovery,
     read_only::{DroppedTail, ReadOnlyFolder},
-    recover::read_image,
     report::Report,
     runner::{Output, OutputOf, Runner},
 };

@@ -48,23 +48,6 @@ impl Journal {
     }
 }
 
-/// Replays a write-ahead log into the image that a state machine would be recovered from.
-///
-/// Like [`Journal::open`], this rewrites the journal and truncates a torn tail.
-/// [`ReadOnlyFolder`](crate::ReadOnlyFolder) changes nothing.
-///
-/// # Errors
-/// [`OpenError`]. Its variants say what has changed on disk.
-pub fn read_image<M, C>(folder: &Folder) -> Result<M::Image, OpenError<M::Error>>
-where
-    M: Durable,
-    C: Codec<<M as Machine>::Record>,
-{
-    let mut image = M::Image::default();
-    open_and_absorb::<M, C>(folder, &mut image)?;
-    Ok(image)
-}
-
 /// Combines all records into the image that the machine is recovered from.
 fn open_and_absorb<M, C>(
     folder: &Folder,

@@ -4,7 +4,7 @@ use std::{convert::Infallible, fs, path::Path};
 
 use bytes::Bytes;
 use quorate_journal::{
-    Codec, Journal, JournalFolderError, Limits, NodeId, OpenError, Postcard, ReadOnlyFolder, Time, read_image,
+    Codec, Journal, JournalFolderError, Limits, NodeId, OpenError, Postcard, ReadOnlyFolder, Time,
 };
 use quorate_quorum::Voters;
 use quorate_raft::{Config, Raft, Record, RecoverError};
@@ -64,7 +64,7 @@ pub(crate) fn an_undecodable_checkpoint_prevents_the_start() {
     let error = start_error(data);
     assert!(matches!(&error, OpenError::Record { path, .. } if path.ends_with("checkpoint-1")), "{error}");
 
-    let image = read_image::<Raft, Postcard>(&open(data).unwrap());
+    let image = ReadOnlyFolder::open(data).unwrap().unwrap().read_image::<Raft, Postcard>();
     assert!(matches!(image, Err(OpenError::Record { .. })));
 }
 
