@@ -29,11 +29,10 @@ pub(crate) struct NodeInfo {
     /// The process id.
     pub(crate) process: u64,
     pub(crate) disk_full: bool,
-    /// Nodes before version 0.1.2 do not report this field and those below.
-    pub(crate) catching_up: Option<bool>,
-    pub(crate) first_index: Option<u64>,
-    pub(crate) last_index: Option<u64>,
-    pub(crate) snapshot_index: Option<u64>,
+    pub(crate) catching_up: bool,
+    pub(crate) first_index: u64,
+    pub(crate) last_index: u64,
+    pub(crate) snapshot_index: u64,
 }
 
 /// Sends INFO to a node, and parses the reply.
@@ -77,11 +76,11 @@ fn parse(text: &str) -> Option<NodeInfo> {
         clients: number("connected_clients")?,
         uptime_seconds: number("uptime_in_seconds")?,
         process: number("process_id")?,
-        disk_full: number("disk_full") == Some(1),
-        catching_up: number("raft_catching_up").map(|flag| flag == 1),
-        first_index: number("raft_first"),
-        last_index: number("raft_last"),
-        snapshot_index: number("raft_snapshot"),
+        disk_full: number("disk_full")? == 1,
+        catching_up: number("raft_catching_up")? == 1,
+        first_index: number("raft_first")?,
+        last_index: number("raft_last")?,
+        snapshot_index: number("raft_snapshot")?,
     })
 }
 
@@ -93,7 +92,8 @@ mod tests {
     fn info_fields_are_parsed_in_any_order() {
         let text = "# Server\r\nprocess_id:9\r\nuptime_in_seconds:7\r\nconnected_clients:2\r\nlog_bytes:100\r\n\
                     raft_id:3\r\nraft_role:leader\r\nraft_term:4\r\nraft_leader:none\r\nraft_committed:12\r\n\
-                    raft_applied:11\r\nraft_log_entries:5\r\ndb0:keys=6,expires=0,avg_ttl=0\r\n";
+                    raft_applied:11\r\nraft_log_entries:5\r\ndisk_full:0\r\nraft_catching_up:1\r\n\
+                    raft_first:8\r\nraft_last:13\r\nraft_snapshot:10\r\ndb0:keys=6,expires=0,avg_ttl=0\r\n";
         let expected = NodeInfo {
             node: 3,
             role: "leader".into(),
@@ -108,14 +108,13 @@ mod tests {
             uptime_seconds: 7,
             process: 9,
             disk_full: false,
-            catching_up: None,
-            first_index: None,
-            last_index: None,
-            snapshot_index: None,
+            catching_up: true,
+            first_index: 8,
+            last_index: 13,
+            snapshot_index: 10,
         };
         assert_eq!(parse(text), Some(expected));
-        assert!(parse(&format!("{text}disk_full:1\r\n")).unwrap().disk_full);
-        assert_eq!(parse(&format!("{text}raft_catching_up:1\r\n")).unwrap().catching_up, Some(true));
+        assert!(parse(&text.replace("disk_full:0", "disk_full:1")).unwrap().disk_full);
         assert_eq!(parse("redis_version:7.0.0\r\n"), None);
     }
 }

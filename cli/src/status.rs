@@ -80,7 +80,7 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode, Problem> {
         ));
     }
 
-    for info in infos.iter().filter(|info| info.catching_up == Some(true)) {
+    for info in infos.iter().filter(|info| info.catching_up) {
         let lag = format_count(info.committed.saturating_sub(info.applied));
         terminal::eprint(format_args!("node {} is catching up, and lags by {lag} entries", info.node));
     }

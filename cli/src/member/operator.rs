@@ -60,7 +60,7 @@ pub(super) async fn compact(id: u64, nodes: &Nodes) -> Result<ExitCode, Problem>
     if nodes.json {
         terminal::print(serde_json::to_string_pretty(&info).map_err(Problem::new)?);
     } else {
-        let snapshot = format_count(info.snapshot_index.unwrap_or(0));
+        let snapshot = format_count(info.snapshot_index);
         let entries = format_count(info.log_entries);
         terminal::print(format_args!(
             "node {id} has a snapshot at index {snapshot}, and {entries} log entries"

@@ -37,8 +37,8 @@ struct Member {
     /// The length of its log, if the leader was asked.
     #[serde(rename = "log")]
     log_length: Option<u64>,
-    /// How many committed entries it lacks. Only a leader of version 0.1.2 or later reports the lag, the last
-    /// contact and a snapshot transfer.
+    /// How many committed entries it lacks. Only the leader reports the lag, the last contact and a snapshot
+    /// transfer.
     lag: Option<u64>,
     /// The time since its last response. It is also `None` if the member has never responded to this leader.
     last_contact_ms: Option<u64>,
