@@ -75,6 +75,7 @@ impl fmt::Debug for NodeSet {
 
 /// When a fault is injected. Counts start at 1 and continue across restarts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[non_exhaustive]
 pub enum Trigger {
     /// At this global virtual time.
     At(Time),
@@ -110,6 +111,7 @@ pub enum Trigger {
 
 /// The target of a fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[non_exhaustive]
 pub enum Who {
     /// This node.
     Node(NodeId),
@@ -120,6 +122,7 @@ pub enum Who {
 /// Which unsynced records a crash loses. Except with [`Loss::Subset`], the remaining records are a prefix
 /// that includes every acknowledged one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[non_exhaustive]
 pub enum Loss {
     /// None. All records are durable, even those that were not acknowledged.
     Nothing,
@@ -141,6 +144,7 @@ pub enum Loss {
 /// A fault that the simulator can inject.
 #[doc(alias("nemesis", "fault injection"))]
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[non_exhaustive]
 pub enum Fault {
     /// The process crashes, and later restarts from its disk.
     #[doc(alias("kill", "bounce", "restart"))]
