@@ -6,6 +6,7 @@
 //!
 #![doc = include_str!("../README.md")]
 
+#[doc(hidden)]
 pub mod command;
 pub mod core;
 pub mod dump;
@@ -32,9 +33,14 @@ pub use quorate_machine::NodeId;
 
 pub use crate::{
     node::{Network, Node, NodeConfig},
+    store::ImageError,
+};
+// For the command `quorate` and the tests; not part of the public API.
+#[doc(hidden)]
+pub use crate::{
     operation::{Batch, Change, Condition, DecodeError, End, ExpireWhen, Expiry, Operation, Set, SetAnswer},
     query::{Query, Scan, TtlShape},
     reply::Reply,
-    store::{DumpedItem, ImageError, Items, Store, Usage, items},
+    store::{DumpedItem, Items, Store, Usage, items},
     transaction::{Step, Transaction, Version},
 };
