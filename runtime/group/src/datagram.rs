@@ -33,7 +33,7 @@ const PLAINTEXT: u8 = 1;
 const ENCRYPTED: u8 = 2;
 
 /// Reports that a datagram had the wrong secret or key. It is not authenticated, so it is only a hint. It has
-/// its own version byte (0) and never gets a response. Older members count it as a wrong version.
+/// its own version byte (0) and never gets a response.
 pub(crate) const OTHER_SECRET: &[u8] = &[0; HEADER_BYTES];
 
 type Tag = [u8; TAG_BYTES];

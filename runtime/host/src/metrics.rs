@@ -134,7 +134,7 @@ impl Metrics {
     pub fn prometheus(&self) -> String {
         let mut page = Sample::page(self.samples().chain(self.certificate_sample()));
 
-        // Seconds are the base unit of Prometheus. The names in nanoseconds stay for existing dashboards.
+        // Seconds are the base unit of Prometheus. The names in nanoseconds are documented too.
         for Sample { family, kind, help, value, .. } in self.samples() {
             let Some((before, after)) = family.split_once("_nanoseconds") else { continue };
             let family = format!("{before}_seconds{after}");

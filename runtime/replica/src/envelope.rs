@@ -17,8 +17,8 @@ const VARINT_BYTES_MAX: usize = 10;
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Origin {
     pub(crate) id: u64,
-    /// The varint of a hash of the id. Its highest bit is set, so that its length is constant. Earlier releases
-    /// write shorter origins too.
+    /// The varint of a hash of the id. Its highest bit is set, so that its length is constant. Stored logs
+    /// have shorter origins too.
     bytes: [u8; VARINT_BYTES_MAX],
 }
 

@@ -272,7 +272,7 @@ pub(crate) fn only_a_state_that_would_be_restored_as_another_fails() {
     }
 }
 
-/// Nodes of earlier releases begin with the result of one round trip, and must not diverge from this one.
+/// Stored logs were applied to the result of one round trip, so a node that replays them must begin with it too.
 #[test]
 fn the_check_leaves_the_result_of_one_round_trip() {
     let mut state = Echo(Payment::Deposit(1));

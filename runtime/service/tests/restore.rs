@@ -119,7 +119,7 @@ fn a_node_that_joins_a_restored_cluster_keeps_its_clients_apart_too() {
     stop_all(&[joined, first]);
 }
 
-/// Nodes of an earlier release may be restored from the same file, and apply the same log.
+/// Stored logs that continue from such a backup contain these session ids.
 #[test]
 fn a_released_backup_gives_the_released_ids_and_loses_no_write() {
     let folder = tempfile::tempdir().unwrap();

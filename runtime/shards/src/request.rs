@@ -41,7 +41,7 @@ pub(crate) enum Request {
     Fetch(Fetch),
     /// The response to [`Request::Fetch`].
     Load(Piece),
-    /// From an operator. Older nodes cannot decode it, and drop the message.
+    /// From an operator.
     Export(Export),
 }
 
@@ -81,8 +81,7 @@ pub(crate) enum Answer {
 
 impl Answer {
     /// Reports that the call needs a key whose lock may be held for long. This is encoded as an outcome at an
-    /// impossible position, which nodes before 0.1.1 ignore. A new variant would make them drop the whole
-    /// message.
+    /// impossible position, because nodes of 0.1.13 send and expect that form.
     pub(crate) const STALE_LOCK: Self = Self::Outcome(KEYS_MAX, Err(Error::Unavailable));
 }
 

@@ -185,7 +185,8 @@ impl Batch {
 
 impl Operation {
     /// Reads a value and changes nothing: `SET key "" NX GET PXAT 0`. An existing key stays, and a new one
-    /// would already have expired, so it is not created. All versions can apply it.
+    /// would already have expired, so it is not created. Stored logs contain it, and it lets a read
+    /// share a log entry with writes.
     pub(crate) const fn get(key: Bytes) -> Self {
         Self::Set(Set {
             key,

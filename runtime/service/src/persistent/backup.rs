@@ -33,8 +33,7 @@ use crate::{
 /// Has the same length as the magic of a [`Backup`](crate::Backup). An incompatible format gets another
 /// number.
 const MAGIC: &[u8] = b"quorate stream 1\n";
-/// Log entries follow the snapshot. Version 0.1.1 would restore the snapshot without them, so it must reject
-/// the file.
+/// Log entries follow the snapshot. Stored backups have both forms.
 const MAGIC_WITH_ENTRIES: &[u8] = b"quorate stream 2\n";
 const CHUNK_BYTES: usize = 256 << 10;
 const FRAME_BYTES_MAX: u32 = 1 << 20;
@@ -69,9 +68,8 @@ impl<S: PersistentStateMachine> BackupStream<S> {
     /// writes that never reached this node**, and can include writes whose outcome was unknown.
     ///
     /// This changes neither the database nor the directory, so the node can still return to its cluster. The
-    /// backup holds the log entries that the database lacks, and the restore applies them, which needs
-    /// version 0.1.2 or later. A torn or corrupt end of the WAL is left out: that is logged as a warning, and
-    /// reported by [`dropped_tail`](Self::dropped_tail).
+    /// backup holds the log entries that the database lacks, and the restore applies them. A torn or corrupt end
+    /// of the WAL is left out: that is logged as a warning, and reported by [`dropped_tail`](Self::dropped_tail).
     ///
     /// ```no_run
     /// # use quorate_service::{BackupStream, Config, PersistentStateMachine};

@@ -25,7 +25,7 @@ pub(super) enum Body {
         to: NodeId,
         items: Vec<Item>,
     },
-    /// The response to a heartbeat of a removed node. Earlier versions cannot decode it, and drop it.
+    /// The response to a heartbeat of a removed node.
     Removed,
 }
 

@@ -227,7 +227,7 @@ mod tests {
         }
     }
 
-    /// Only leaders older than 0.1.1 propose such a cut.
+    /// No leader proposes such a cut, but stored logs contain it.
     #[test]
     fn a_cut_waits_for_the_locks_in_its_range() -> Result<(), Unreadable> {
         let txn = Txn { node: NodeId(1), number: 1 };

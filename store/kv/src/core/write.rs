@@ -13,8 +13,7 @@ use crate::{operation::Operation, transaction::Transaction};
 /// The command of the store: a [`Batch`](crate::Batch) without `origin` and `sequence`, or a transaction.
 ///
 /// The replica encodes its own two numbers in front of a command, so a log entry without a transaction has
-/// exactly the format of a `Batch`, and logs of earlier versions can be read. A transaction follows the other
-/// fields.
+/// exactly the format of a `Batch`. Stored logs have this form. A transaction follows the other fields.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Write {
     pub(super) at_ms: u64,

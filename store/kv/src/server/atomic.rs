@@ -5,10 +5,7 @@ use std::borrow::Cow;
 use quorate_host::Commands;
 use tokio::sync::oneshot;
 
-use super::{
-    STOPPED, Shared,
-    desk::Desk,
-};
+use super::{STOPPED, Shared, desk::Desk};
 use crate::{
     core::{Command, Failure},
     operation::Operation,
@@ -23,7 +20,7 @@ type Executed = Result<Option<Vec<Reply>>, Cow<'static, str>>;
 /// Writes that must take effect as a whole.
 #[derive(Clone, Debug)]
 pub(super) enum Atomic {
-    /// At least two operations, which members of every version can read.
+    /// At least two operations, which may share a log entry with those of other clients.
     Operations(Vec<Operation>),
     Transaction(Transaction),
 }
@@ -49,9 +46,9 @@ impl Shared {
         let submit = |desk: &mut Desk, commands: &mut Commands<Command>| match atomic {
             Atomic::Operations(operations) => desk.write_atomically(operations, outcome),
             Atomic::Transaction(transaction) => {
- let at_ms = wall_clock::stamp_ms(commands.wall_clock());
- desk.submit(Command::Transact { at_ms, transaction }, outcome, commands);
- }
+                let at_ms = wall_clock::stamp_ms(commands.wall_clock());
+                desk.submit(Command::Transact { at_ms, transaction }, outcome, commands);
+            }
         };
         self.handle.enter(submit).await.map_err(|_| STOPPED)?;
 

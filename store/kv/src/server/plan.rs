@@ -47,8 +47,8 @@ impl Plan {
     /// Reads alone are answered from one state. With a write among them, or if keys are watched, all commands
     /// become one log entry.
     ///
-    /// Members of an earlier version can read that entry if it has only operations. So it is a
-    /// [`Transaction`] only where it must be.
+    /// Plain operations share their entry with those of other clients. A [`Transaction`] needs its own, and the
+    /// first one adds a version to every key of a snapshot. So reads become operations where they can.
     pub(super) fn new(
         requests: Vec<Request>,
         watched: Vec<(Bytes, Version)>,

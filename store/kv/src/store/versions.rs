@@ -2,7 +2,7 @@
 //!
 //! The version of an existing key is the number of the batch that last changed it. The store starts to count
 //! batches at its first [`Transaction`](crate::Transaction). Until then its snapshots contain no batch
-//! numbers, so that nodes of an earlier release can read them.
+//! numbers. Stored logs and snapshots have this form, and the versions in their transactions depend on it.
 
 use bytes::Bytes;
 
