@@ -12,7 +12,6 @@ use std::{
     fmt,
     hash::{BuildHasher as _, RandomState},
     marker::PhantomData,
-    panic::AssertUnwindSafe,
     sync::Arc,
 };
 
@@ -46,7 +45,7 @@ pub struct Shards<S> {
     handle: Handle<Callers>,
     host_metrics: Arc<Metrics>,
     /// Locked during a backup, because a later one of the same node would replace its copies.
-    backups: Arc<AssertUnwindSafe<Mutex<()>>>,
+    backups: Arc<Mutex<()>>,
     ended: watch::Receiver<Option<Ended>>,
     part: PhantomData<fn() -> S>,
 }

@@ -4,7 +4,6 @@ use std::{
     fmt::Debug,
     hash::{BuildHasher as _, RandomState},
     io,
-    panic::RefUnwindSafe,
     path::PathBuf,
     sync::{Arc, Weak},
     time::{Duration, UNIX_EPOCH},
@@ -12,9 +11,8 @@ use std::{
 
 use crate::{Folder, FolderError};
 
-/// The small text files of a data directory, the time of day, and randomness. A [`Handle`](crate::Handle)
-/// contains one, so its auto traits depend on these bounds.
-pub trait Environment: Debug + Send + Sync + RefUnwindSafe {
+/// The small text files of a data directory, the time of day, and randomness.
+pub trait Environment: Debug + Send + Sync {
     /// The path of a file, for error messages.
     fn path(&self, name: &str) -> PathBuf;
 
