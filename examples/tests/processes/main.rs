@@ -223,6 +223,10 @@ fn main() -> ExitCode {
             members::all_nodes_move_and_then_lose_their_seeds
         ),
         test(
+            "members::a_stored_cluster_keeps_its_keys_voters_and_removals",
+            members::a_stored_cluster_keeps_its_keys_voters_and_removals
+        ),
+        test(
             "members::a_node_that_leaves_stays_while_it_is_a_voter",
             members::a_node_that_leaves_stays_while_it_is_a_voter
         ),
@@ -315,6 +319,7 @@ fn main() -> ExitCode {
             trips::a_service_that_acts_once_per_key_cancels
         ),
         test("trips::a_trip_stored_with_postcard_is_paid", trips::a_trip_stored_with_postcard_is_paid),
+        test("trips::a_trip_stored_with_json_is_paid", trips::a_trip_stored_with_json_is_paid),
         test("trips::a_hung_service_raises_an_alert", trips::a_hung_service_raises_an_alert),
         test("trips::no_key_repeats_after_a_lost_directory", trips::no_key_repeats_after_a_lost_directory),
         test("trips::every_trip_of_a_burst_ends", trips::every_trip_of_a_burst_ends),

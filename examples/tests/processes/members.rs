@@ -13,6 +13,7 @@ use tempfile::TempDir;
 
 use crate::discovery::cluster::{ClusterId, PROTOCOL};
 use crate::raft_sqlite::tcp::{read_frame, write_frame};
+use crate::stored::copy_stored;
 
 const FOREIGN: &str = "belongs to another cluster";
 const NO_LEADER: &str = "waiting for a leader";
@@ -204,6 +205,33 @@ pub(crate) fn all_nodes_move_and_then_lose_their_seeds() {
         cluster.start(id);
     }
     cluster.expect(3, "get name", r#""Ada""#);
+}
+
+/// The snapshot has `name` and the removal of node 4. The log after it has the removal of node 1 and `count`.
+pub(crate) fn a_stored_cluster_keeps_its_keys_voters_and_removals() {
+    let mut cluster = Cluster::new();
+    cluster.seeds = vec![2, 3];
+    for id in [2, 3] {
+        copy_stored(&format!("117ec2b6/discovery/{id}"), &cluster.path(id));
+    }
+
+    for count in [42, 43] {
+        cluster.nodes.clear();
+        cluster.start(2);
+        cluster.start(3);
+        cluster.wait_for_voters(&[2, 3]);
+        for id in [2, 3] {
+            cluster.expect(id, "get name", r#""Ada""#);
+            cluster.expect(id, "get filler", &format!("{:?}", "x".repeat(4_000)));
+            cluster.expect(id, "get count", &format!(r#""{count}""#));
+        }
+        cluster.expect(3, &format!("put count {}", count + 1), "ok");
+    }
+
+    for removed in [1, 4] {
+        cluster.start(removed);
+        cluster.wait_for_removal(removed);
+    }
 }
 
 pub(crate) fn a_node_that_leaves_stays_while_it_is_a_voter() {

@@ -13,7 +13,7 @@ use quorate_sim::{
 
 use crate::{
     key_values::FAST,
-    stored::{copy_stored, expand, start_multi_raft},
+    stored::{copy_stored, start_multi_raft},
 };
 
 const USER: u32 = 1_234;
@@ -22,9 +22,7 @@ const MODE: u32 = 0o660;
 
 pub(crate) fn a_conversion_keeps_the_owner() {
     let directory = tempfile::tempdir().unwrap();
-    let path = directory.path().join("kv.redb");
     copy_stored("8d47aaad/redb_kv", directory.path());
-    expand(&path.with_extension("redb.rle"), &path);
     give_away(directory.path());
 
     let [address] = free_addresses();
@@ -38,9 +36,7 @@ pub(crate) fn a_conversion_keeps_the_owner() {
 pub(crate) fn a_start_of_multi_raft_keeps_the_owner() {
     for stored in ["4474631e/multi_raft", "41b22ef1/multi_raft"] {
         let directory = tempfile::tempdir().unwrap();
-        let path = directory.path().join("raft.redb");
         copy_stored(stored, directory.path());
-        expand(&path.with_extension("redb.rle"), &path);
         give_away(directory.path());
 
         let [address] = free_addresses();

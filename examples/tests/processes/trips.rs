@@ -151,12 +151,20 @@ pub(crate) async fn run_service(arguments: &[&str]) {
     trip::serve(name, listener).await.unwrap();
 }
 
-/// The stored trip has its flight and its hotel, which the payment must get.
 pub(crate) fn a_trip_stored_with_postcard_is_paid() {
+    assert_stored_trip_is_paid("2226cb42/trips");
+}
+
+pub(crate) fn a_trip_stored_with_json_is_paid() {
+    assert_stored_trip_is_paid("117ec2b6/trips");
+}
+
+/// The stored trip has its flight and its hotel, which the payment must get.
+fn assert_stored_trip_is_paid(stored: &str) {
     let folder = tempfile::tempdir().unwrap();
     let data = folder.path().join("quorate-data/trips");
     fs::create_dir_all(&data).unwrap();
-    copy_stored("2226cb42/trips", &data);
+    copy_stored(stored, &data);
 
     let (payment, address) = Process::server(child("service").arg("payment").current_dir(&folder));
     let (orchestrator, _) = Process::server(child("trips").args([&address; 3]).current_dir(&folder));

@@ -41,7 +41,12 @@ async fn stop(nodes: &[Node<Counter>]) {
 
 #[tokio::test]
 async fn a_counter_goes_on_from_its_sum() {
-    let data = copy("d58f5e6/counter");
+    assert_counter_continues("d58f5e6/counter").await;
+    assert_counter_continues("117ec2b6/counter").await;
+}
+
+async fn assert_counter_continues(stored: &str) {
+    let data = copy(stored);
     let running = nodes(data.path());
     for node in &running {
         assert_eq!(soon(node.read(|counter| counter.0)).await, Ok(42));

@@ -27,7 +27,12 @@ async fn items(node: &mut Node<Store>) -> Vec<Bytes> {
 
 #[tokio::test]
 async fn every_node_has_all_items_and_takes_more() {
-    let data = copy("d58f5e6/list");
+    assert_list_continues("d58f5e6/list").await;
+    assert_list_continues("117ec2b6/list").await;
+}
+
+async fn assert_list_continues(stored: &str) {
+    let data = copy(stored);
     let mut running = nodes(data.path());
     for node in &mut running {
         assert_eq!(items(node).await, ["bread", "milk", "salt"]);

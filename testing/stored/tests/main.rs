@@ -8,7 +8,9 @@ mod counter;
 mod extreme_settings;
 #[path = "../../../runtime/service/examples/seats/hall.rs"]
 mod hall;
+mod initial_voters;
 mod list;
+mod on_leader;
 mod persistent;
 mod primitives;
 mod rejoin;

@@ -9,7 +9,7 @@ use crate::{
     state_machines::Words,
 };
 
-const COMMITS: [&str; 2] = ["1939f803", "c3b4687a"];
+const COMMITS: [&str; 3] = ["1939f803", "c3b4687a", "117ec2b6"];
 
 /// Their ids are random.
 fn sessions(commit: &str) -> Vec<u64> {
@@ -69,13 +69,13 @@ fn archived_words() -> String {
     format!("first {}last", "missed ".repeat(40))
 }
 
-/// Starts the nodes of a copy of `20208aa5/archive`.
-fn start_archived(directory: &Path) -> Vec<Node<Persistent<Words>>> {
+/// Starts the nodes of a copy of a release's `archive`.
+fn start_archived(release: &str, directory: &Path) -> Vec<Node<Persistent<Words>>> {
     let addresses = addresses([1, 2, 3]);
     let start = |id: u64| {
         let nodes = addresses.iter().map(|(id, address)| (*id, address.as_str()));
         let config = Config::new("words", id, directory.join(id.to_string()), nodes).unwrap();
-        let database = fs::read(path_of(&format!("20208aa5/archive.database-{id}"))).unwrap();
+        let database = fs::read(path_of(&format!("{release}/archive.database-{id}"))).unwrap();
         Node::start_persistent(config, Persistent::new(postcard::from_bytes(&database).unwrap())).unwrap()
     };
     (1..=3).map(start).collect()
@@ -83,8 +83,13 @@ fn start_archived(directory: &Path) -> Vec<Node<Persistent<Words>>> {
 
 #[test]
 fn a_follower_catches_up_from_archived_entries() {
-    let directory = copy("20208aa5/archive");
-    let nodes = start_archived(directory.path());
+    assert_follower_catches_up("20208aa5");
+    assert_follower_catches_up("117ec2b6");
+}
+
+fn assert_follower_catches_up(release: &str) {
+    let directory = copy(&format!("{release}/archive"));
+    let nodes = start_archived(release, directory.path());
 
     let found = (0..10).find_map(|_| block_on(nodes[2].read(|state| state.words.join(" "))).ok());
     assert_eq!(found, Some(archived_words()));
@@ -100,8 +105,13 @@ fn a_follower_catches_up_from_archived_entries() {
 
 #[test]
 fn a_cluster_starts_from_a_backup_with_log_entries() {
+    assert_rescued_backup_starts("20208aa5/rescued.backup");
+    assert_rescued_backup_starts("117ec2b6/rescued.backup");
+}
+
+fn assert_rescued_backup_starts(stored: &str) {
     let directory = tempfile::tempdir().unwrap();
-    let backup = fs::File::open(path_of("20208aa5/rescued.backup")).unwrap();
+    let backup = fs::File::open(path_of(stored)).unwrap();
     let state = Persistent::new(Words::default());
     let node = Node::start_persistent_from(backup, config(directory.path()), state).unwrap();
 

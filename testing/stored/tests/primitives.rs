@@ -32,10 +32,16 @@ where
 
 #[test]
 fn a_raft_node_recovers_its_snapshot_log_and_addresses() {
+    assert_raft_node_continues("c3b4687a/raft", 9);
+    assert_raft_node_continues("117ec2b6/raft", 5);
+}
+
+/// The writer repeated the line `third` until there was a checkpoint.
+fn assert_raft_node_continues(data: &str, repeats: usize) {
     use quorate_raft::node::{Builder, Command, Event, RaftNode};
     let node = NODES[0];
-    let mut lab = stored::<RaftNode>("c3b4687a/raft", &NODES[..1]);
-    let mut expected = [&["first and second"][..], &["third"; 9], &["last"]].concat();
+    let mut lab = stored::<RaftNode>(data, &NODES[..1]);
+    let mut expected = [&["first and second"][..], &vec!["third"; repeats], &["last"]].concat();
     for line in ["today", "after a restart"] {
         lab.start(node, Builder::new(node, [(node, "overridden")]).unwrap()).unwrap();
         lab.run(SECOND);
@@ -59,11 +65,16 @@ fn a_raft_node_recovers_its_snapshot_log_and_addresses() {
 
 #[test]
 fn a_raft_log_without_a_snapshot_keeps_its_base() {
+    assert_raft_base_is_kept("2226cb42/raft.records");
+    assert_raft_base_is_kept("117ec2b6/raft.records");
+}
+
+fn assert_raft_base_is_kept(data: &str) {
     use quorate_raft::{
         Image, Index, Record, Time,
         node::{Builder, RaftNode},
     };
-    let bytes = std::fs::read(path_of("2226cb42/raft.records")).unwrap();
+    let bytes = std::fs::read(path_of(data)).unwrap();
     let mut image = Image::default();
     for record in postcard::from_bytes::<Vec<Record>>(&bytes).unwrap() {
         RaftNode::absorb(&mut image, record).unwrap();
@@ -95,6 +106,11 @@ fn a_raft_membership_records_the_support_for_learners() {
 
 #[test]
 fn a_paxos_log_recovers_the_snapshot_and_the_vote_of_a_node_that_joined() {
+    assert_paxos_log_continues("c3b4687a/paxos");
+    assert_paxos_log_continues("117ec2b6/paxos");
+}
+
+fn assert_paxos_log_continues(data: &str) {
     use quorate_paxos::{
         Voters,
         log::{Command, Config, Event, Log},
@@ -102,7 +118,7 @@ fn a_paxos_log_recovers_the_snapshot_and_the_vote_of_a_node_that_joined() {
 
     let nodes = &NODES[..2];
     let initial = Voters::majority([NODES[0]]).unwrap();
-    let mut lab = stored::<Log>("c3b4687a/paxos", nodes);
+    let mut lab = stored::<Log>(data, nodes);
     let mut expected = vec!["snapshot of first", "second"];
     for line in ["today", "after a restart"] {
         for &id in nodes {
@@ -128,6 +144,11 @@ fn a_paxos_log_recovers_the_snapshot_and_the_vote_of_a_node_that_joined() {
 
 #[test]
 fn an_executor_continues_a_generated_plan_and_a_cancellation() {
+    assert_generated_plan_continues("c3b4687a/sagas");
+    assert_generated_plan_continues("117ec2b6/sagas-generated");
+}
+
+fn assert_generated_plan_continues(data: &str) {
     use quorate_txn::saga::{
         Config, Plan, Report, Step,
         executor::{Command, Event, Executor, Failure},
@@ -138,7 +159,7 @@ fn an_executor_continues_a_generated_plan_and_a_cancellation() {
         Some(plan.stage([Step::pivot("boot").takes("disk")]))
     });
     let node = NODES[0];
-    let mut lab = stored::<Executor>("c3b4687a/sagas", &NODES[..1]);
+    let mut lab = stored::<Executor>(data, &NODES[..1]);
     lab.start(node, Config::new(node, vec![plan])).unwrap();
 
     let mut calls = Vec::new();
@@ -168,6 +189,11 @@ fn an_executor_continues_a_generated_plan_and_a_cancellation() {
 /// The sagas began with `Act::undoable`, whose compensation could not read the id.
 #[test]
 fn the_compensations_of_open_sagas_get_what_their_actions_took() {
+    assert_compensations_get_their_inputs("20208aa5/sagas");
+    assert_compensations_get_their_inputs("117ec2b6/sagas-compensating");
+}
+
+fn assert_compensations_get_their_inputs(data: &str) {
     use quorate_txn::saga::{
         Act, Config, Job, NotDone, Script,
         executor::{Event, Executor},
@@ -188,7 +214,7 @@ fn the_compensations_of_open_sagas_get_what_their_actions_took() {
         .stage([Act::pivot("boot", refuse)]);
 
     let node = NODES[0];
-    let mut lab = stored::<Executor>("20208aa5/sagas", &[node]);
+    let mut lab = stored::<Executor>(data, &[node]);
     lab.start(node, Config::new(node, vec![script.plan()])).unwrap();
     let (sender, deleted) = mpsc::channel();
 
@@ -205,8 +231,13 @@ fn the_compensations_of_open_sagas_get_what_their_actions_took() {
 
 #[test]
 fn a_decision_without_cooperative_termination_reaches_each_participant() {
+    assert_decision_reaches_participants("c3b4687a/commit");
+    assert_decision_reaches_participants("117ec2b6/commit");
+}
+
+fn assert_decision_reaches_participants(data: &str) {
     use quorate_txn::commit::{Command, Commit, Config, Event, Outcome};
-    let mut lab = stored::<Commit>("c3b4687a/commit", &NODES);
+    let mut lab = stored::<Commit>(data, &NODES);
     for id in NODES {
         lab.start(id, Config::new(id)).unwrap();
     }

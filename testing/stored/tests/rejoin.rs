@@ -32,7 +32,12 @@ async fn start_store(data: &Path, ids: [u64; 2]) -> Vec<Node> {
 /// Only two nodes run at a time, so each write needs node 3, which has rejoined.
 #[tokio::test]
 async fn a_store_node_that_has_rejoined_keeps_its_keys_and_its_stamp() {
-    let data = copy("18ace622/store");
+    assert_rejoined_store_continues("18ace622/store").await;
+    assert_rejoined_store_continues("117ec2b6/store-rejoined").await;
+}
+
+async fn assert_rejoined_store_continues(store: &str) {
+    let data = copy(store);
     for (other, count) in [(1, ":44\r\n"), (2, ":45\r\n")] {
         let nodes = start_store(data.path(), [3, other]).await;
         let calls =
@@ -44,7 +49,7 @@ async fn a_store_node_that_has_rejoined_keeps_its_keys_and_its_stamp() {
         }
     }
 
-    let stored = fs::read_to_string(path_of("18ace622/store/3/REJOIN")).unwrap();
+    let stored = fs::read_to_string(path_of(store).join("3/REJOIN")).unwrap();
     let stamp = stored.lines().find(|line| line.starts_with("own ")).unwrap();
     let current = fs::read_to_string(data.path().join("3/REJOIN")).unwrap();
     assert!(current.lines().any(|line| line == stamp), "{current}");
@@ -66,7 +71,12 @@ fn start_raft(lab: &mut Lab<RaftNode>, ids: &[NodeId]) {
 
 #[test]
 fn raft_nodes_in_the_middle_of_a_rejoin_complete_it() {
-    let mut lab = stored::<RaftNode>("18ace622/raft", &VOTERS);
+    assert_rejoin_completes("18ace622/raft");
+    assert_rejoin_completes("117ec2b6/raft-rejoining");
+}
+
+fn assert_rejoin_completes(data: &str) {
+    let mut lab = stored::<RaftNode>(data, &VOTERS);
 
     // These three would be a majority, but a node without a barrier does not vote.
     start_raft(&mut lab, &[VOTERS[0], REQUESTING, ADMITTED]);

@@ -51,7 +51,12 @@ impl Drop for StopOnDrop {
 
 #[tokio::test]
 async fn a_runner_recovers_its_snapshot_and_log() {
-    let data = copy("1be35dc3/runner");
+    assert_runner_continues("1be35dc3/runner").await;
+    assert_runner_continues("117ec2b6/runner").await;
+}
+
+async fn assert_runner_continues(stored: &str) {
+    let data = copy(stored);
     let mut expected = vec![Bytes::from("lines 1 to 5"), "lines 6 to 10".into()];
     expected.extend((11..=31).map(|number| format!("line {number}").into()));
     for line in ["today", "after a restart"] {

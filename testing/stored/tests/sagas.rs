@@ -2,14 +2,12 @@
 
 use std::time::Duration;
 
-use quorate_journal::ReadOnlyFolder;
 use quorate_txn::saga::executor::{
-    Act, Command, Config, Event, Executor, Job, Lab, NodeId, NotDone, RecoverError, Script,
+    Act, Command, Config, Event, Executor, Job, NodeId, NotDone, RecoverError, Script,
 };
-use quorate_wire::Postcard;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
-use crate::running::path_of;
+use crate::primitives::stored;
 
 const NODE: NodeId = NodeId(1);
 
@@ -17,16 +15,6 @@ const NODE: NodeId = NodeId(1);
 struct Order {
     cents: u64,
     items: Vec<String>,
-}
-
-fn stored() -> Lab<Executor> {
-    let folder = ReadOnlyFolder::open(&path_of("18ace622/sagas/1")).unwrap().unwrap();
-    let (image, dropped) = folder.read_image::<Executor, Postcard>().unwrap();
-    assert_eq!(dropped, None);
-
-    let mut lab = Lab::new();
-    lab.replace_disk(NODE, image);
-    lab
 }
 
 /// The stored plan, with a policy that it did not have. `R` is the result of a reservation.
@@ -42,8 +30,13 @@ fn script<R: Serialize + DeserializeOwned + Send + 'static>() -> Script<(), Orde
 
 #[test]
 fn stuck_calls_are_listed_and_can_be_settled_after_the_upgrade() {
+    assert_stuck_calls_are_settled("18ace622/sagas");
+    assert_stuck_calls_are_settled("117ec2b6/sagas-stuck");
+}
+
+fn assert_stuck_calls_are_settled(data: &str) {
     let script = script::<String>();
-    let mut lab = stored();
+    let mut lab = stored::<Executor>(data, &[NODE]);
     lab.start(NODE, Config::new(NODE, vec![script.plan()])).unwrap();
 
     let calls: Vec<_> = lab.node(NODE).unwrap().list().flat_map(|saga| saga.calls).collect();
@@ -66,6 +59,7 @@ fn stuck_calls_are_listed_and_can_be_settled_after_the_upgrade() {
 
 #[test]
 fn a_script_with_another_type_of_result_does_not_start() {
-    let started = stored().start(NODE, Config::new(NODE, vec![script::<u64>().plan()]));
+    let mut lab = stored::<Executor>("18ace622/sagas", &[NODE]);
+    let started = lab.start(NODE, Config::new(NODE, vec![script::<u64>().plan()]));
     assert!(matches!(started, Err(RecoverError::PlanChanged { .. })), "{started:?}");
 }

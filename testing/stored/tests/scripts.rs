@@ -12,8 +12,8 @@ use serde::{Deserialize, Serialize};
 use crate::primitives::stored;
 
 const NODE: NodeId = NodeId(1);
-const POSTCARD: &str = "2226cb42/sagas";
-const JSON: &str = "40fc6634/sagas";
+const POSTCARD: [&str; 2] = ["2226cb42/sagas", "117ec2b6/sagas-postcard"];
+const JSON: [&str; 2] = ["40fc6634/sagas", "117ec2b6/sagas-json"];
 
 type Log = Sender<String>;
 
@@ -74,13 +74,17 @@ fn open_sagas_finish_in_both_formats() {
         r#"ship (["bolt reserved", "nut reserved"], Charge { cents: 250, method: Some(Card { last4: "4242" }) })"#,
         r#"release Some("drill reserved")"#,
     ];
-    assert_eq!(finish(POSTCARD, Script::new("order")).unwrap(), expected);
-    assert_eq!(finish(JSON, Script::json("order")).unwrap(), expected);
+    for data in POSTCARD {
+        assert_eq!(finish(data, Script::new("order")).unwrap(), expected, "{data}");
+    }
+    for data in JSON {
+        assert_eq!(finish(data, Script::json("order")).unwrap(), expected, "{data}");
+    }
 }
 
 #[test]
 fn a_script_with_the_other_format_does_not_start() {
-    for started in [finish(POSTCARD, Script::json("order")), finish(JSON, Script::new("order"))] {
+    for started in [finish(POSTCARD[0], Script::json("order")), finish(JSON[0], Script::new("order"))] {
         assert!(matches!(started, Err(RecoverError::PlanChanged { .. })), "{started:?}");
     }
 }

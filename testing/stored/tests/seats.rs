@@ -21,7 +21,12 @@ async fn names(node: &Node<Sessions<Hall>>) -> Vec<String> {
 
 #[tokio::test]
 async fn a_hall_keeps_its_bookings_and_takes_more() {
-    let data = copy("8d47aaad/seats");
+    assert_hall_continues("8d47aaad/seats").await;
+    assert_hall_continues("117ec2b6/seats").await;
+}
+
+async fn assert_hall_continues(stored: &str) {
+    let data = copy(stored);
     let node = start(data.path());
     assert_eq!(names(&node).await, ["Ann", "Ben"]);
 

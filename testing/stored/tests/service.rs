@@ -12,8 +12,39 @@ use crate::{
 
 type Service = Node<Sessions<Lines>>;
 
-/// The id of each stored session, and the reply to its only write. The backup has the first two.
-const SESSIONS: [(u64, usize); 3] = [(1, 1), (43, 42), (45, 43)];
+/// A session, with the number of its only write and the reply to that.
+#[derive(Clone, Copy)]
+struct StoredSession {
+    id: u64,
+    number: u64,
+    reply: usize,
+}
+
+/// The sessions of the service and its backup.
+const SESSIONS: [StoredSession; 2] =
+    [StoredSession { id: 1, number: 1, reply: 1 }, StoredSession { id: 43, number: 1, reply: 42 }];
+
+/// What differs between the runs of the writer.
+struct Stored {
+    release: &'static str,
+    /// The term and the index at which the backup ends.
+    backup_last: (u64, u64),
+    /// The session that was opened in the restored cluster.
+    third: StoredSession,
+}
+
+const STORED: [Stored; 2] = [
+    Stored {
+        release: "1be35dc3",
+        backup_last: (3, 53),
+        third: StoredSession { id: 45, number: 1, reply: 43 },
+    },
+    Stored {
+        release: "117ec2b6",
+        backup_last: (4, 54),
+        third: StoredSession { id: 31_418_724_303_034, number: 1_799_156_227_064_822, reply: 43 },
+    },
+];
 
 /// The lines of the backup, followed by these.
 fn lines(more: &[&str]) -> Vec<String> {
@@ -23,8 +54,8 @@ fn lines(more: &[&str]) -> Vec<String> {
     lines
 }
 
-fn backup() -> Backup {
-    Backup::read_from(File::open(path_of("1be35dc3/service.backup")).unwrap()).unwrap()
+fn backup(release: &str) -> Backup {
+    Backup::read_from(File::open(path_of(release).join("service.backup")).unwrap()).unwrap()
 }
 
 fn config(cluster: &str, data: &Path, id: u64, addresses: &[(u64, String)]) -> Config {
@@ -44,14 +75,14 @@ async fn stop(nodes: &[Service]) {
 }
 
 /// A retry in each session gets its stored reply, and all nodes have exactly these lines afterwards.
-async fn expect(nodes: &[Service], sessions: &[(u64, usize)], lines: &[String]) {
+async fn expect(nodes: &[Service], sessions: &[StoredSession], lines: &[String]) {
     for node in nodes {
         // Waits for a leader: on a busy host, an election can outlast one call.
         soon(async { while node.read(|_| ()).await.is_err() {} }).await;
     }
 
-    for &(id, reply) in sessions {
-        let session = Session { node: nodes[0].clone(), id, number: 1, attempts_max: 10 };
+    for &StoredSession { id, number, reply } in sessions {
+        let session = Session { node: nodes[0].clone(), id, number, attempts_max: 10 };
         assert_eq!(soon(session.retry("a duplicate".into())).await, Ok(reply), "session {id}");
     }
 
@@ -68,9 +99,15 @@ async fn write_in_a_new_session(node: &Service) {
 /// Node 4 became a learner before the last snapshot, and node 3 replaced node 2 after it.
 #[tokio::test]
 async fn a_service_keeps_its_state_sessions_and_members() {
-    let data = copy("1be35dc3/service");
+    for stored in &STORED {
+        assert_service_continues(stored).await;
+    }
+}
+
+async fn assert_service_continues(stored: &Stored) {
+    let data = copy(&format!("{}/service", stored.release));
     let nodes = start("service", data.path(), [1, 3, 4]);
-    expect(&nodes, &SESSIONS[..2], &lines(&["after the backup"])).await;
+    expect(&nodes, &SESSIONS, &lines(&["after the backup"])).await;
     for node in &nodes {
         assert_eq!(node.watch().borrow().members, [1, 3]);
     }
@@ -79,32 +116,38 @@ async fn a_service_keeps_its_state_sessions_and_members() {
     stop(&nodes).await;
 
     let nodes = start("service", data.path(), [1, 3, 4]);
-    expect(&nodes, &SESSIONS[..2], &lines(&["after the backup", "today"])).await;
+    expect(&nodes, &SESSIONS, &lines(&["after the backup", "today"])).await;
     stop(&nodes).await;
 }
 
 #[tokio::test]
 async fn a_new_cluster_starts_from_a_backup() {
-    let backup = backup();
+    for stored in &STORED {
+        assert_backup_starts(stored).await;
+    }
+}
+
+async fn assert_backup_starts(stored: &Stored) {
+    let backup = backup(stored.release);
     let data = tempfile::tempdir().unwrap();
     assert_eq!(backup.cluster(), "service");
-    assert_eq!(backup.last(), (3, 53));
+    assert_eq!(backup.last(), stored.backup_last);
 
     let config = config("new", data.path(), 1, &addresses([1]));
     let nodes = [Node::start_from(&backup, config, Sessions::new(Lines::default())).unwrap()];
-    expect(&nodes, &SESSIONS[..2], &lines(&[])).await;
+    expect(&nodes, &SESSIONS, &lines(&[])).await;
     write_in_a_new_session(&nodes[0]).await;
     stop(&nodes).await;
 
     let nodes = start("new", data.path(), [1]);
-    expect(&nodes, &SESSIONS[..2], &lines(&["today"])).await;
+    expect(&nodes, &SESSIONS, &lines(&["today"])).await;
     stop(&nodes).await;
 }
 
 /// `c3b4687a/write.rs` wrote this one.
 #[tokio::test]
 async fn a_backup_keeps_its_session_and_skips_later_ids() {
-    let backup = Backup::read_from(File::open(path_of("c3b4687a/service.backup")).unwrap()).unwrap();
+    let backup = backup("c3b4687a");
     let data = tempfile::tempdir().unwrap();
     let config = config("new", data.path(), 1, &addresses([1]));
     let nodes = [Node::start_from(&backup, config, Sessions::new(Lines::default())).unwrap()];
@@ -116,14 +159,21 @@ async fn a_backup_keeps_its_session_and_skips_later_ids() {
 /// The third session was opened after the restore. Replaying the log must give it the same id again.
 #[tokio::test]
 async fn a_restored_cluster_keeps_the_backup_and_later_writes() {
-    let data = copy("1be35dc3/restored");
+    for stored in &STORED {
+        assert_restored_cluster_continues(stored).await;
+    }
+}
+
+async fn assert_restored_cluster_continues(stored: &Stored) {
+    let sessions = [SESSIONS[0], SESSIONS[1], stored.third];
+    let data = copy(&format!("{}/restored", stored.release));
     let nodes = start("restored", data.path(), [1, 2]);
-    expect(&nodes, &SESSIONS, &lines(&["third session"])).await;
+    expect(&nodes, &sessions, &lines(&["third session"])).await;
     write_in_a_new_session(&nodes[1]).await;
     stop(&nodes).await;
 
     let nodes = start("restored", data.path(), [1, 2]);
-    expect(&nodes, &SESSIONS, &lines(&["third session", "today"])).await;
+    expect(&nodes, &sessions, &lines(&["third session", "today"])).await;
     stop(&nodes).await;
 }
 

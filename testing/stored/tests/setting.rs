@@ -22,7 +22,12 @@ fn holds(version: u64, value: &'static str) -> Event {
 
 #[tokio::test]
 async fn a_setting_keeps_its_version_and_can_be_changed() {
-    let data = copy("d58f5e6/setting");
+    assert_setting_continues("d58f5e6/setting").await;
+    assert_setting_continues("117ec2b6/setting").await;
+}
+
+async fn assert_setting_continues(stored: &str) {
+    let data = copy(stored);
     let mut running = nodes(data.path());
     for node in &mut running {
         assert_eq!(node.call(Command::Read { key: KEY }).await, holds(3, "green"));

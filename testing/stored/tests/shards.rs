@@ -1,4 +1,4 @@
-//! Accounts in shards, by ranges and by hash. The `write.rs` beside the data wrote them.
+//! Accounts in shards, by ranges and by hash. `1be35dc3/write.rs` wrote them, and `c3b4687a/write.rs` the backups.
 
 use std::{collections::BTreeMap, path::Path};
 
@@ -8,6 +8,8 @@ use crate::{
     running::{addresses, copy, path_of, soon},
     state_machines::{Accounts, Balances},
 };
+
+const RELEASES: [&str; 2] = ["1be35dc3", "117ec2b6"];
 
 /// The accounts `a` to `z` with 100 each, after these changes.
 fn balances(changes: &[(&str, i64)]) -> Balances {
@@ -54,12 +56,13 @@ async fn assert_balances(node: &Shards<Accounts>, balances: Balances) {
 /// Checks the balances, then runs a transaction over all keys, which shows that none is still locked, and
 /// checks that it survives a restart.
 async fn assert_accounts_are_kept<const N: usize>(
+    release: &str,
     cluster: &str,
     ids: [u64; N],
     layout: Layout,
     changes: &[(&str, i64)],
 ) -> Vec<Option<Vec<u8>>> {
-    let data = copy(&format!("1be35dc3/{cluster}"));
+    let data = copy(&format!("{release}/{cluster}"));
     let mut balances = balances(changes);
     let nodes = start(cluster, data.path(), ids);
     assert_balances(&nodes[0], balances.clone()).await;
@@ -84,19 +87,25 @@ async fn assert_accounts_are_kept<const N: usize>(
 #[tokio::test]
 async fn ranges_keep_their_accounts_and_bounds() {
     let changes = [("a", -30), ("z", 30), ("b", -12), ("m", 5), ("y", 7)];
-    let first_keys = assert_accounts_are_kept("ranges", [1, 2, 3], Layout::Ranges, &changes).await;
-    assert_eq!(first_keys, ["", "h", "q"].map(|key| Some(key.into())));
+    for release in RELEASES {
+        let first_keys =
+            assert_accounts_are_kept(release, "ranges", [1, 2, 3], Layout::Ranges, &changes).await;
+        assert_eq!(first_keys, ["", "h", "q"].map(|key| Some(key.into())));
+    }
 }
 
 #[tokio::test]
 async fn keys_are_hashed_to_the_shards_that_have_them() {
-    assert_accounts_are_kept("hashes", [1, 2], Layout::Hash(4), &[("a", -30), ("z", 30)]).await;
+    for release in RELEASES {
+        assert_accounts_are_kept(release, "hashes", [1, 2], Layout::Hash(4), &[("a", -30), ("z", 30)]).await;
+    }
 }
 
 #[tokio::test]
 async fn a_backup_restores_its_accounts_and_bounds() {
     restore("dc8e27d7/shards.backup").await;
     restore("c3b4687a/shards.backup").await;
+    restore("117ec2b6/shards.backup").await;
 }
 
 async fn restore(file: &str) {

@@ -76,7 +76,7 @@ async fn a_store_whose_members_have_changed_keeps_its_keys() {
     assert_keys_are_kept("d58f5e6/store", 2, &[("GET watched", "$1\r\n2\r\n")]).await;
 }
 
-/// The keys that `1be35dc3` stored in addition to [`KEPT`].
+/// The keys that `1be35dc3` and `117ec2b6/write_store.sh` stored in addition to [`KEPT`].
 const KEPT_BY_1BE35DC3: [(&str, &str); 6] = [
     ("GET watched", "$1\r\n2\r\n"),
     ("GET filler", "$44\r\n100 of 100, so that the log gets long enough\r\n"),
@@ -90,6 +90,12 @@ const KEPT_BY_1BE35DC3: [(&str, &str); 6] = [
 #[tokio::test]
 async fn a_store_with_conditional_writes_keeps_its_keys() {
     assert_keys_are_kept("1be35dc3/store", 2, &KEPT_BY_1BE35DC3).await;
+}
+
+/// `117ec2b6/write_store.sh` wrote these.
+#[tokio::test]
+async fn the_stores_of_the_other_releases_keep_their_keys() {
+    assert_keys_are_kept("117ec2b6/store", 2, &KEPT_BY_1BE35DC3).await;
 }
 
 /// `CURRENT` does not say which segment is the last.
@@ -112,9 +118,14 @@ async fn a_store_that_names_its_last_segment_keeps_its_keys() {
 
 #[tokio::test]
 async fn a_dump_is_restored() {
+    assert_dump_is_restored("1be35dc3/store.dump").await;
+    assert_dump_is_restored("117ec2b6/store.dump").await;
+}
+
+async fn assert_dump_is_restored(stored: &str) {
     let data = tempfile::tempdir().unwrap();
     let node = start(data.path(), 1).await;
-    soon(dump::restore(node.client_address(), &path_of("1be35dc3/store.dump"))).await.unwrap();
+    soon(dump::restore(node.client_address(), &path_of(stored))).await.unwrap();
     assert_replies(&node, &KEPT).await;
     assert_replies(&node, &KEPT_BY_1BE35DC3).await;
     soon(node.stop()).await.unwrap();
@@ -122,7 +133,12 @@ async fn a_dump_is_restored() {
 
 #[tokio::test]
 async fn a_node_that_has_stopped_for_a_conflict_does_not_start_and_is_rescued() {
-    let data = copy("bd1ae58f/conflict");
+    assert_conflict_is_rescued("bd1ae58f/conflict").await;
+    assert_conflict_is_rescued("117ec2b6/conflict").await;
+}
+
+async fn assert_conflict_is_rescued(stored: &str) {
+    let data = copy(stored);
     let directory = data.path().join("3");
     let identity = Identity { cluster: "quorate".into(), node: NodeId(3) };
     let peers = addresses([1, 2, 3]).map(|(id, address)| (NodeId(id), address.parse().unwrap()));

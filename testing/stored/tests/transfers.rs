@@ -1,5 +1,5 @@
-//! A transaction over two databases, written by `examples/postgres.rs`. It was decided while the second
-//! participant was down, and then the other nodes were killed.
+//! A transaction over two databases, written by `examples/postgres.rs` and by `117ec2b6/write.rs`. It was decided,
+//! but the second participant has not applied it.
 
 use std::path::Path;
 
@@ -27,7 +27,12 @@ async fn finish(participant: &mut Node<Commit>, txn: Txn) {
 
 #[tokio::test]
 async fn a_decided_transfer_is_done_everywhere() {
-    let data = copy("d58f5e6/transfers");
+    assert_transfer_is_done("d58f5e6/transfers").await;
+    assert_transfer_is_done("117ec2b6/transfers").await;
+}
+
+async fn assert_transfer_is_done(stored: &str) {
+    let data = copy(stored);
     let txn = Txn { node: NodeId(1), number: (1 << 32) + 2 };
     let ([coordinator, first, mut second], promised) = nodes(data.path()).await;
     assert_eq!(promised, [vec![], vec![], vec![(txn, ("ben".to_owned(), 12))]]);
