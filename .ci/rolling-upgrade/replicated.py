@@ -1,0 +1,93 @@
+"""The rolling upgrade of a cluster on Raft.
+
+In each mixed cluster, nodes of both versions lead and are killed. Each version catches up from a snapshot of the other.
+"""
+
+import socket
+from abc import abstractmethod
+from pathlib import Path
+
+from cluster import NODES, Cluster, free_ports
+
+
+class Replicated(Cluster):
+    def __init__(self, directory: Path) -> None:
+        super().__init__(directory)
+        ports = free_ports(2 * len(NODES), socket.SOCK_STREAM)
+        self.client_ports = {node: ports.pop() for node in sorted(NODES)}
+        self.peer_ports = {node: ports.pop() for node in sorted(NODES)}
+
+    @abstractmethod
+    def start(self, node: int, version: Path) -> None: ...
+
+    @abstractmethod
+    def start_load(self) -> None:
+        """Starts clients on each node, and returns when each node has a snapshot."""
+
+    @abstractmethod
+    def writes(self, node: int) -> int:
+        """The number of writes that this node has acknowledged."""
+
+    @abstractmethod
+    def is_leader(self, node: int) -> bool: ...
+
+    @abstractmethod
+    def last_index(self, node: int) -> int: ...
+
+    @abstractmethod
+    def snapshots_restored(self, node: int) -> int: ...
+
+    @abstractmethod
+    def compact(self, nodes: frozenset[int], index: int) -> None:
+        """Returns when the logs of these nodes begin after this index."""
+
+    def upgrade_each_node(self, old: Path, new: Path) -> None:
+        versions = dict.fromkeys(NODES, old)
+        for node in NODES:
+            self.start(node, old)
+        self.start_load()
+
+        for node in sorted(NODES):
+            self.stop(node)
+            self.leave_behind(node)
+            versions[node] = new
+            self.start(node, new)
+
+            # It restores one from its own disk, and one from the leader.
+            self.wait_for(f"a snapshot for node {node}", lambda node: self.snapshots_restored(node) >= 2, node)
+            self.kill_a_leader_of_each_version(versions, old)
+            print(f"node {node} is upgraded, and each version in the cluster has led since", flush=True)
+
+    def kill_a_leader_of_each_version(self, versions: dict[int, Path], old: Path) -> None:
+        have_led: set[Path] = set()
+        while have_led != set(versions.values()):
+            leader = self.wait_for_writes_under_one_leader()
+            self.kill(leader)
+            self.wait_for_writes(NODES - {leader})
+
+            if versions[leader] == old and old not in have_led:
+                self.leave_behind(leader)
+            have_led.add(versions[leader])
+            self.start(leader, versions[leader])
+
+        self.wait_for_writes(NODES)
+
+    def wait_for_writes_under_one_leader(self) -> int:
+        """Returns the leader."""
+        while True:
+            leader = self.wait_for("a leader", lambda: next(filter(self.is_leader, NODES), None))
+            self.wait_for_writes(NODES)
+            if self.is_leader(leader):
+                return leader
+
+    def wait_for_writes(self, nodes: frozenset[int], count: int = 100) -> None:
+        targets = {node: self.writes(node) + count for node in nodes}
+        for node in nodes:
+            self.wait_for(f"writes on node {node}", lambda node: self.writes(node) >= targets[node], node)
+
+    def leave_behind(self, node: int) -> None:
+        """Returns when a node that is down needs a snapshot."""
+        others = NODES - {node}
+        self.wait_for_writes(others)
+        missed = max(self.last_index(other) for other in others)
+        self.compact(others, missed)
