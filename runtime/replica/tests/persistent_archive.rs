@@ -29,19 +29,19 @@ fn restart_all(cluster: &mut Cluster) {
     }
 }
 
+/// The archives lose their unsynced entries, so an absent follower needs a snapshot.
+fn leave_gap_in_archives(cluster: &mut Cluster) {
+    for id in cluster.running() {
+        cluster.cut_power(id);
+        cluster.start(id).unwrap();
+    }
+}
+
 /// Starts the follower, lets it catch up, and returns its counters.
 fn catch_up(cluster: &mut Cluster, follower: NodeId) -> StreamCounters {
     cluster.start(follower).unwrap();
     cluster.settle_and_check(&ALL);
     cluster.counters(follower)
-}
-
-/// Loses the requests to resume from the archive, which a leader of an older release ignores.
-fn lose_resume_requests(cluster: &mut Cluster) {
-    // The message type is private, so only its debug output shows the variant.
-    cluster.lab.lose(|_, _, message: &Message| {
-        message.bytes_bound() < 100 && format!("{message:?}").contains("Resume")
-    });
 }
 
 #[test]
@@ -62,32 +62,37 @@ pub(crate) fn a_follower_that_lacks_more_than_the_archive_has_receives_a_snapsho
 #[test]
 pub(crate) fn a_stream_continues_with_a_snapshot_at_a_gap_in_the_archive() {
     let (mut cluster, follower) = with_absent_follower(1 << 20);
-    for id in cluster.running() {
-        cluster.cut_power(id);
-        cluster.start(id).unwrap();
-    }
+    leave_gap_in_archives(&mut cluster);
     assert_eq!(catch_up(&mut cluster, follower).installed, 1);
     assert_eq!(ALL.map(|id| cluster.counters(id).opened).iter().sum::<u64>(), 1);
 }
 
 #[test]
-pub(crate) fn a_leader_of_an_older_release_sends_a_snapshot() {
+fn a_follower_whose_requests_are_lost_still_receives_only_what_it_lacks() {
     let (mut cluster, follower) = with_absent_follower(1 << 20);
-    lose_resume_requests(&mut cluster);
-    assert_eq!(catch_up(&mut cluster, follower).installed, 1);
+    // The message type is private, so only its debug output shows the variant.
+    cluster.lab.lose(|_, _, message: &Message| {
+        message.bytes_bound() < 100 && format!("{message:?}").contains("Resume")
+    });
+    cluster.start(follower).unwrap();
+    cluster.run(10 * SECOND);
+    assert_eq!(cluster.counters(follower).bytes_received, 0);
+
+    cluster.lab.lose(|_, _, _| false);
+    cluster.settle_and_check(&ALL);
+    assert_eq!(cluster.counters(follower).installed, 0);
 }
 
 #[test]
 pub(crate) fn a_follower_that_is_killed_after_an_install_continues_from_its_database() {
     let (mut cluster, follower) = with_absent_follower(1 << 20);
-    lose_resume_requests(&mut cluster);
+    leave_gap_in_archives(&mut cluster);
     cluster.start(follower).unwrap();
     while cluster.counters(follower).installed == 0 {
         cluster.run_with_writes(SECOND / 50, 1000);
     }
 
     cluster.kill(follower);
-    cluster.lab.lose(|_, _, _| false);
     assert_eq!(catch_up(&mut cluster, follower).installed, 0);
     assert!(cluster.counters(follower).bytes_received > 0);
 }
