@@ -128,7 +128,7 @@ impl Fleet {
         let machine = if self.is_checked {
             Driven::checked(config, None, seed, self.crowd.now())
         } else {
-            Driven::recover(config, (), seed, self.crowd.now())
+            Driven::recover(config.into(), (), seed, self.crowd.now())
         };
 
         let number = self.crowd.start(NodeId(id), machine.expect("a valid configuration"));

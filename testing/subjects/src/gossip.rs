@@ -7,8 +7,8 @@ mod driver;
 mod invariants;
 mod keys;
 mod model;
-mod options;
 mod samples;
+mod settings;
 mod steady;
 
 use core::time::Duration;
@@ -22,13 +22,13 @@ use quorate_sim::{
     generate,
 };
 
-pub use self::driver::Driven;
 use self::{
     bridged::{FewFalsePositives, is_bridged},
     invariants::{Agreement, Broadcasts, Events, MatchesModel, NoFalsePositives},
     keys::Keys,
     steady::{Detected, Steady, Traffic},
 };
+pub use self::{driver::Driven, settings::Settings};
 use crate::streams;
 
 const PROBE_TIMEOUT: Duration = Duration::from_millis(40);
@@ -52,8 +52,8 @@ impl Subject for Group {
     type Machine = Driven;
     type App = Member;
 
-    fn config(&self, id: NodeId, plan: &Plan, _: &Member) -> Config {
-        config(id, plan)
+    fn config(&self, id: NodeId, plan: &Plan, _: &Member) -> Settings {
+        settings(id, plan)
     }
 
     fn app(&self, _: NodeId, plan: &Plan) -> Member {
@@ -137,7 +137,7 @@ impl Subject for Group {
     }
 }
 
-fn config(id: NodeId, plan: &Plan) -> Config {
+fn settings(id: NodeId, plan: &Plan) -> Settings {
     let forget_after = Duration::from_millis(if forgets_soon(plan) { 600 } else { 60_000 });
     let config = Config {
         probe_every: Duration::from_millis(100),
@@ -189,24 +189,24 @@ fn has_jobs(plan: &Plan) -> bool {
 }
 
 /// Draws the options. They differ between the nodes, as during a rolling restart with new settings.
-fn with_random_options(mut config: Config, id: NodeId, plan: &Plan) -> Config {
+fn with_random_options(config: Config, id: NodeId, plan: &Plan) -> Settings {
+    let mut settings = Settings::from(config);
     let mut rng = Rng::new(plan.seed).fork(streams::NODE_OPTIONS).fork(id.0);
     // The limit for false positives in a plan with a bridge holds for the default tuning.
     if shared_choice(plan, TUNING_TOPIC, 2) == 0 && !is_bridged(plan.seed) {
-        config = options::with(config, "fanout", 1 + rng.below(7));
-        config = options::with(config, "indirect_probes", rng.below(6));
-        config = options::with(config, "suspicion_multiplier", 1 + rng.below(6));
+        settings.fanout = 1 + usize::try_from(rng.below(7)).unwrap_or(0);
+        settings.indirect_probes = usize::try_from(rng.below(6)).unwrap_or(0);
+        settings.suspicion_multiplier = 1 + u32::try_from(rng.below(6)).unwrap_or(0);
     }
 
     // The fifth choice keeps the default.
-    let ttl = [1, 1, 50, 500].get(usize::try_from(rng.below(5)).unwrap_or(0));
+    let ttl_ms = [1, 1, 50, 500].get(usize::try_from(rng.below(5)).unwrap_or(0)).copied();
     if Steady::of(plan.seed).is_some() {
-        return options::with(config, "tombstone_ttl_ms", 50);
+        settings.tombstone_ttl = Some(Duration::from_millis(50));
+    } else if has_jobs(plan) {
+        settings.tombstone_ttl = ttl_ms.map(Duration::from_millis);
     }
-    match ttl {
-        Some(ttl) if has_jobs(plan) => options::with(config, "tombstone_ttl_ms", *ttl),
-        _ => config,
-    }
+    settings
 }
 
 /// Whether nodes forget others soon after these are gone. This is safe only if no message arrives late.
@@ -285,8 +285,8 @@ pub fn plan(seed: u64) -> Plan {
 /// How long a node can suspect a member that the others have forgotten or never known. They do not confirm that
 /// suspicion. They also ignore its requests for indirect probes, and without nacks it takes itself for slow.
 fn longest_suspicion(plan: &Plan) -> Duration {
-    let configs = NodeSet::first(plan.nodes).iter().map(|id| config(id, plan));
-    let min = configs.map(|config| options::suspicion_min(&config)).max().unwrap_or_default();
+    let minimums = NodeSet::first(plan.nodes).iter().map(|id| settings(id, plan).suspicion_min());
+    let min = minimums.max().unwrap_or_default();
     model::suspicion_max(min, plan.nodes.into())
 }
 

@@ -31,8 +31,8 @@ impl Invariant<Group> for MatchesModel {
         let Some(node) = view.node(step.node) else { return Ok(()) };
         let Some(gossip) = node.machine().map(Driven::gossip) else { return Ok(()) };
         if step.kind == StepKind::Started {
-            let config = Group.config(step.node, view.plan(), node.app());
-            self.models.insert(step.node, Model::new(config, gossip.summary().version.life, step.local));
+            let settings = Group.config(step.node, view.plan(), node.app());
+            self.models.insert(step.node, Model::new(settings, gossip.summary().version.life, step.local));
             return Ok(());
         }
 

@@ -27,8 +27,6 @@ mod rivals;
 mod suspicions;
 mod window;
 
-use core::time::Duration;
-
 use quorate_gossip::{Body, Command, Config, Event, Gossip, Message, Refusal};
 use quorate_machine::{Clock, Effect, Input, InputOf, NodeId, Tag, Time};
 
@@ -37,7 +35,7 @@ use self::{
     probes::Probes, reconnects::Reconnects, relays::Relays, rivals::Rivals, suspicions::Suspicions,
 };
 pub(super) use self::{members::CONFIRMING_GROUP_MIN, suspicions::suspicion_max};
-use super::options;
+use super::Settings;
 
 /// The result of a check. An error describes the violation.
 type Check = Result<(), String>;
@@ -95,11 +93,10 @@ pub(super) struct Model {
 }
 
 impl Model {
-    /// The model of a process that has just started with the process id `life`. `config` may have [`options`].
-    pub(super) fn new(config: Config, life: u32, now: Time) -> Self {
-        let tombstone_ttl = options::get(&config, "tombstone_ttl_ms").map(Duration::from_millis);
-        let suspicion_min = options::suspicion_min(&config);
-        let config = options::builder(config).config().clone();
+    /// The model of a process that has just started with the process id `life`.
+    pub(super) fn new(settings: Settings, life: u32, now: Time) -> Self {
+        let suspicion_min = settings.suspicion_min();
+        let Settings { config, tombstone_ttl, .. } = settings;
 
         Self {
             clock: Clock::starting(now),

@@ -11,7 +11,7 @@ use quorate_sim::{
     laws::{Encoded, Golden, Scripted, below, near, some_node},
 };
 
-use super::{Driven, Group, options};
+use super::{Driven, Group, Settings};
 use crate::properties::{SettingsGenerator, encode, survives_encoding, variants_of};
 
 impl Scripted for Group {
@@ -39,30 +39,29 @@ impl Scripted for Group {
         250
     }
 
-    fn bad_configs(&self, id: NodeId) -> Vec<Config> {
-        let good = || Config::new(id, "1");
-        let with = variants_of(good());
+    fn bad_configs(&self, id: NodeId) -> Vec<Settings> {
+        let with = variants_of(Settings::from(Config::new(id, "1")));
         vec![
-            with(|config| config.id = NodeId(u64::MAX)),
-            with(|config| config.address = vec![0; 261].into()),
-            with(|config| config.probe_every = Duration::ZERO),
-            with(|config| config.probe_timeout = Duration::ZERO),
-            with(|config| config.probe_timeout = config.probe_every),
-            with(|config| config.gossip_every = Duration::ZERO),
-            with(|config| config.heal_every = Duration::ZERO),
-            with(|config| config.forget_after = Duration::ZERO),
-            with(|config| config.message_bytes_max = 1_099),
-            with(|config| config.members_max = 0),
-            options::with(good(), "fanout", 0),
-            options::with(good(), "fanout", 65),
-            options::with(good(), "indirect_probes", 65),
-            options::with(good(), "suspicion_multiplier", 0),
-            options::with(good(), "suspicion_multiplier", 65),
-            options::with(good(), "tombstone_ttl_ms", 0),
+            with(|settings| settings.config.id = NodeId(u64::MAX)),
+            with(|settings| settings.config.address = vec![0; 261].into()),
+            with(|settings| settings.config.probe_every = Duration::ZERO),
+            with(|settings| settings.config.probe_timeout = Duration::ZERO),
+            with(|settings| settings.config.probe_timeout = settings.config.probe_every),
+            with(|settings| settings.config.gossip_every = Duration::ZERO),
+            with(|settings| settings.config.heal_every = Duration::ZERO),
+            with(|settings| settings.config.forget_after = Duration::ZERO),
+            with(|settings| settings.config.message_bytes_max = 1_099),
+            with(|settings| settings.config.members_max = 0),
+            with(|settings| settings.fanout = 0),
+            with(|settings| settings.fanout = 65),
+            with(|settings| settings.indirect_probes = 65),
+            with(|settings| settings.suspicion_multiplier = 0),
+            with(|settings| settings.suspicion_multiplier = 65),
+            with(|settings| settings.tombstone_ttl = Some(Duration::ZERO)),
         ]
     }
 
-    fn some_config(&self, g: &mut Gen, id: NodeId, _: &Plan) -> Option<Config> {
+    fn some_config(&self, g: &mut Gen, id: NodeId, _: &Plan) -> Option<Settings> {
         let mut settings = SettingsGenerator::new(g);
         let config = Config {
             probe_every: settings.millis(100),
@@ -76,19 +75,18 @@ impl Scripted for Group {
             ..Config::new(id, id.0.to_string())
         };
 
-        let options =
-            [("fanout", 3), ("indirect_probes", 3), ("suspicion_multiplier", 4), ("tombstone_ttl_ms", 50)];
-        let mut values = Vec::from(options.map(|(option, sensible)| (option, settings.number(sensible))));
-        let expires_tombstones = bool::arbitrary(g);
-        if !expires_tombstones {
-            values.pop();
-        }
-        Some(values.into_iter().fold(config, |config, (option, value)| options::with(config, option, value)))
+        let fanout = settings.size(3);
+        let indirect_probes = settings.size(3);
+        let suspicion_multiplier = u32::try_from(settings.number(4)).unwrap_or(u32::MAX);
+        let ttl = settings.millis(50);
+        let tombstone_ttl = bool::arbitrary(g).then_some(ttl);
+        Some(Settings { config, fanout, indirect_probes, suspicion_multiplier, tombstone_ttl })
     }
 
     /// A generous estimate for the member table with its suspicions and keys, the contacts, and the
     /// broadcasts in progress.
-    fn state_bytes_max(&self, config: &Config) -> Option<usize> {
+    fn state_bytes_max(&self, settings: &Settings) -> Option<usize> {
+        let config = &settings.config;
         let member = 600 + 3 * config.state_bytes_max;
         let broadcasts = 4_200 * (config.message_bytes_max + 300);
         Some(20_000 + config.members_max * member + broadcasts)
