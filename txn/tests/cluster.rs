@@ -11,6 +11,11 @@ pub(crate) fn lab_of(configs: impl IntoIterator<Item = Config>) -> Lab<Commit> {
     lab
 }
 
+/// The settings of a node that forgets each transaction as early as it may.
+pub(crate) fn forgetful(id: NodeId) -> Config {
+    Config { forget_at_once: true, ..Config::new(id) }
+}
+
 /// Begins a transaction with empty payloads.
 pub(crate) fn begin_with(participants: &[NodeId]) -> Command {
     Command::Begin { shares: participants.iter().map(|id| (*id, "".into())).collect() }

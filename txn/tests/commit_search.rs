@@ -4,7 +4,7 @@
 //! records. Participants forget as early as they may. All vote timeouts of a node expire together.
 //!
 //! The search does not check progress. It omits several coordinators, two complete two-phase transactions,
-//! checkpoints, `open_max`, `give_up_on`, and the read-only votes of a replaced process.
+//! checkpoints, `open_max`, `GiveUpOn`, and the read-only votes of a replaced process.
 
 mod process;
 mod search;

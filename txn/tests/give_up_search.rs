@@ -1,4 +1,4 @@
-//! A random search of `give_up_on` and `forget`. A participant of two-phase commit is lost at any moment, and the
+//! A random search of `GiveUpOn` and `Forget`. A participant of two-phase commit is lost at any moment, and the
 //! operator follows the guide. The other nodes must then end all transactions, and be able to forget them.
 //!
 //! The search omits timeouts and a lost coordinator.
@@ -9,13 +9,15 @@ use std::{
     panic::catch_unwind,
 };
 
-use quorate_machine::{Durable, Effect, Lab, Machine, NodeId, Outbox, Rng, Tag};
+use quorate_machine::{Durable, Effect, Input, Lab, Machine, NodeId, Outbox, Rng, Tag, Time};
 use quorate_sim::depth;
-use quorate_txn::commit::{Builder, Command, Commit, Config, Event, Image, Outcome, Txn, Vote};
+use quorate_txn::commit::{Builder, Command, Commit, Config, Event, Outcome, Txn, Vote};
+
+use super::cluster::{checkpoint, forgetful};
 
 const SURVIVORS: [NodeId; 3] = [NodeId(1), NodeId(2), NodeId(3)];
 const LOST: NodeId = NodeId(4);
-/// No vote times out, so only `give_up_on` can end a transaction that lacks one.
+/// No vote times out, so only `GiveUpOn` can end a transaction that lacks one.
 const VOTE_TIMEOUT: Duration = Duration::from_secs(3_600);
 /// It outlasts several retransmissions with the longest backoff.
 const RECOVERY: Duration = Duration::from_secs(30);
@@ -51,13 +53,12 @@ impl Cluster {
     }
 
     fn start(&mut self, id: NodeId) {
-        let config = Config { vote_timeout: VOTE_TIMEOUT, open_max: OPEN_MAX, ..Config::new(id) };
+        let forget_at_once = self.rng.below(2) == 0;
+        let config =
+            Config { vote_timeout: VOTE_TIMEOUT, open_max: OPEN_MAX, forget_at_once, ..Config::new(id) };
         let builder = Builder::new(config).cooperative_termination(self.rng.below(2) == 0);
         self.lab.start_with(id, |image, _, now| builder.start(image, now)).expect("the WAL can be read");
         self.lab.delay_disk(id, Duration::from_millis(self.rng.below(50)));
-        if self.rng.below(2) == 0 {
-            self.lab.node_mut(id).expect("it runs").forget_at_once();
-        }
     }
 
     fn node(&self, id: NodeId) -> &Commit {
@@ -124,7 +125,7 @@ impl Cluster {
 
     fn give_up(&mut self) {
         for id in SURVIVORS {
-            self.lab.node_mut(id).expect("it runs").give_up_on(LOST);
+            self.lab.submit(id, Command::GiveUpOn { node: LOST });
         }
         self.run(RECOVERY);
     }
@@ -156,14 +157,13 @@ impl Cluster {
 
     /// With the watermarks of all coordinators, a node remembers no transaction.
     fn assert_can_forget_all(&self, id: NodeId) {
-        let mut node = self.node(id).clone();
-        let mut image = Image::default();
-        node.checkpoint(&mut |record| Commit::absorb(&mut image, record).expect("a checkpoint can be read"));
+        let mut image = checkpoint(&self.lab, id);
+        let mut node = Commit::recover(forgetful(id), image.clone(), 0, Time::ZERO).expect("its own image");
 
         let mut out = Outbox::new();
-        node.forget_at_once();
         for coordinator in SURVIVORS {
-            node.forget(coordinator, self.node(coordinator).oldest(), &mut out);
+            let command = Command::Forget { node: coordinator, below: self.node(coordinator).oldest() };
+            node.step(Time::ZERO, Input::Submit { tag: Tag(0), command }, &mut out);
         }
 
         for effect in out.drain() {
@@ -175,7 +175,7 @@ impl Cluster {
     }
 }
 
-/// Returns whether a transaction has needed the second call of `give_up_on`.
+/// Returns whether a transaction has needed the second `GiveUpOn`.
 fn run(seed: u64) -> bool {
     let mut cluster = Cluster::new(seed);
     for _ in 0..OPEN_MAX {

@@ -6,7 +6,7 @@ use core::{iter, time::Duration};
 use quorate_machine::{Lab, NodeId};
 use quorate_txn::commit::{Body, Builder, Command, Commit, Config, Event, Message, Outcome, Txn, Vote};
 
-use super::cluster::{checkpoint, lab_of};
+use super::cluster::{checkpoint, forgetful, lab_of};
 
 const ASKS: NodeId = NodeId(1);
 const DECIDES: NodeId = NodeId(2);
@@ -196,8 +196,8 @@ fn a_transaction_whose_request_was_lost_is_decided_at_any_limit() {
 
 #[test]
 pub(crate) fn a_watermark_from_a_start_that_was_not_durable_changes_no_outcome() {
-    let mut lab = lab(65_536);
-    lab.node_mut(DECIDES).expect("it runs").forget_at_once();
+    let mut lab = lab_of([Config::new(ASKS), forgetful(DECIDES)]);
+    events(&mut lab);
     lab.submit(ASKS, Command::Begin { shares: vec![(DECIDES, "x".into()), (DOWN, "x".into())] });
     let Some(Event::Prepare { txn, .. }) = events(&mut lab).pop() else { panic!("it takes part") };
     vote(&mut lab, txn, Vote::Yes);
@@ -221,8 +221,8 @@ pub(crate) fn a_watermark_from_a_start_that_was_not_durable_changes_no_outcome()
 /// A replaced leader of `on_leader` runs on until it learns of its successor.
 #[test]
 pub(crate) fn a_replaced_coordinator_reports_no_commit_as_aborted() {
-    let mut lab = lab(65_536);
-    lab.node_mut(DECIDES).expect("it runs").forget_at_once();
+    let mut lab = lab_of([Config::new(ASKS), forgetful(DECIDES)]);
+    events(&mut lab);
     commit_unnoticed(&mut lab);
     let replaced = lab.node(ASKS).expect("it runs").clone();
 

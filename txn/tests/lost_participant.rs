@@ -3,7 +3,7 @@
 use core::time::Duration;
 
 use quorate_machine::{Lab, NodeId};
-use quorate_txn::commit::{Body, Commit, Config, Event, Message, Outcome};
+use quorate_txn::commit::{Body, Command, Commit, Config, Event, Message, Outcome, Refusal};
 
 use super::cluster::{begin_with, checkpoint, comply, lab_of};
 
@@ -37,11 +37,37 @@ pub(crate) fn no_node_waits_for_a_participant_that_was_given_up() {
         lab.crash(IS_LOST);
         assert_eq!(transact(&mut lab, &[STAYS]), None, "there is no place");
 
-        lab.node_mut(BEGINS).expect("it runs").give_up_on(IS_LOST);
+        lab.submit(BEGINS, Command::GiveUpOn { node: IS_LOST });
         for _ in 0..10 {
             assert_eq!(transact(&mut lab, &[STAYS]), Some(Outcome::Commit));
         }
         let image = checkpoint(&lab, STAYS);
         assert!(image.ended.len() < 5, "it remembers {}", image.ended.len());
     }
+}
+
+#[test]
+fn giving_up_ends_after_the_transactions_that_it_aborts() {
+    let mut lab = lab_of([Config::new(BEGINS)]);
+    let begun = lab.submit(BEGINS, begin_with(&[IS_LOST]));
+    lab.run(Duration::from_secs(10));
+    lab.take_events();
+
+    let given_up = lab.submit(BEGINS, Command::GiveUpOn { node: IS_LOST });
+    lab.run(Duration::from_secs(10));
+    let tags: Vec<_> = lab.take_events().iter().map(|(_, event)| event.tag()).collect();
+    assert_eq!(tags, [Some(begun), Some(given_up)]);
+}
+
+/// It would forget a commit that it has not applied, and abort its own branch after a restart.
+#[test]
+pub(crate) fn a_node_does_not_give_up_on_itself() {
+    let mut lab = lab_of([Config::new(BEGINS)]);
+    lab.run(Duration::from_secs(1));
+    lab.take_events();
+
+    let command = Command::GiveUpOn { node: BEGINS };
+    let tag = lab.submit(BEGINS, command.clone());
+    let refused = Event::Refused { tag, command, refusal: Refusal::OwnId };
+    assert_eq!(lab.next_event(Duration::from_secs(1)), Some((BEGINS, refused)));
 }

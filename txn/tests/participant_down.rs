@@ -5,7 +5,7 @@ use core::time::Duration;
 use quorate_machine::{Lab, NodeId};
 use quorate_txn::commit::{Body, Builder, Commit, Config, Event, Message, Outcome, Txn};
 
-use super::cluster::{begin_with, checkpoint, comply, lab_of};
+use super::cluster::{begin_with, checkpoint, comply, forgetful, lab_of};
 
 const COORDINATOR: NodeId = NodeId(1);
 const HEALTHY: NodeId = NodeId(2);
@@ -164,8 +164,7 @@ fn the_watermark_waits_for_the_last_acknowledgement() {
     // The upper half of a number counts the starts.
     let txn = |nth: u64| Txn { node: COORDINATOR, number: (1 << 32) | nth };
     let watermark = |lab: &Lab<Commit>| lab.node(COORDINATOR).expect("it runs").oldest();
-    let mut lab = lab_of([COORDINATOR, HEALTHY, DOWN].map(Config::new));
-    lab.node_mut(HEALTHY).expect("it runs").forget_at_once();
+    let mut lab = lab_of([Config::new(COORDINATOR), forgetful(HEALTHY), Config::new(DOWN)]);
 
     transact(&mut lab, &[HEALTHY, DOWN]);
     assert_eq!(watermark(&lab), txn(2).number);

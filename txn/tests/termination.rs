@@ -6,7 +6,7 @@ use core::time::Duration;
 use quorate_machine::{Durable, Effect, Input, Lab, Machine, NodeId, OutboxOf, Time};
 use quorate_txn::commit::{Body, Command, Commit, Config, Event, Image, Message, Outcome, Txn, Vote};
 
-use super::cluster::{begin_with, comply, lab_of};
+use super::cluster::{begin_with, comply, forgetful, lab_of};
 
 const COORDINATOR: NodeId = NodeId(1);
 /// The participant that votes yes, and receives no outcome from the coordinator.
@@ -104,8 +104,8 @@ fn outcomes_of(lab: &mut Lab<Commit>, wanted: Txn, millis: u64) -> Vec<(NodeId, 
 /// mark, one participant would forget the commit, and then report an abort to the other.
 #[test]
 pub(crate) fn a_duplicate_vote_does_not_turn_a_commit_into_an_abort() {
-    let mut lab = lab_of([COORDINATOR, IN_DOUBT, INFORMED, READER].map(Config::new));
-    lab.node_mut(INFORMED).expect("it runs").forget_at_once();
+    let mut lab =
+        lab_of([Config::new(COORDINATOR), Config::new(IN_DOUBT), forgetful(INFORMED), Config::new(READER)]);
     lab.lose(|from, to, message| {
         from == COORDINATOR && to == IN_DOUBT && matches!(message.body, Body::Finish(_))
     });

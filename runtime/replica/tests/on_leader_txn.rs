@@ -139,13 +139,10 @@ fn a_replicated_coordinator_can_give_up_on_a_lost_participant() {
     lab.submit(leader, begin_with_the_lost_node());
     assert_eq!(lab.next_event(Duration::from_secs(30)), None);
 
-    for id in IDS {
-        assert_eq!(lab.node_mut(id).unwrap().machine_mut().is_some(), id == leader);
-    }
-    lab.node_mut(leader).unwrap().machine_mut().unwrap().give_up_on(LOST);
-
+    let tag = lab.submit(leader, commit::Command::GiveUpOn { node: LOST });
     let (_, event) = lab.next_event(Duration::from_millis(10)).unwrap();
     assert!(matches!(event, Event::Machine(commit::Event::Decided { outcome: Outcome::Abort, .. })));
+    assert_eq!(lab.take_events(), [(leader, Event::Machine(commit::Event::Noted { tag }))]);
     assert_eq!(lab.node(leader).unwrap().machine().unwrap().open(), 0);
 }
 
@@ -160,7 +157,8 @@ fn a_coordinator_outside_can_give_up_on_a_lost_participant() {
     lab.submit(id, begin_with_the_lost_node());
     assert_eq!(lab.next_event(Duration::from_secs(30)), None);
 
-    lab.node_mut(id).unwrap().machine_mut().give_up_on(LOST);
+    let tag = lab.submit(id, commit::Command::GiveUpOn { node: LOST });
     let (_, event) = lab.next_event(Duration::from_millis(10)).unwrap();
     assert!(matches!(event, commit::Event::Decided { outcome: Outcome::Abort, .. }));
+    assert_eq!(lab.take_events(), [(id, commit::Event::Noted { tag })]);
 }

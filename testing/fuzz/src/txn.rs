@@ -40,7 +40,6 @@ pub enum Action {
 struct Caller {
     config: Config,
     is_cooperative: bool,
-    forgets_at_once: bool,
     has_recovered: bool,
     /// The responses to events that were not submitted yet.
     owed: VecDeque<Command>,
@@ -56,12 +55,12 @@ impl Member for Caller {
             vote_timeout: Duration::from_millis(choice.pick(2, [1_000, 100])),
             share_bytes_max: SHARE_BYTES_MAX,
             open_max: choice.pick(3, [16, 2]),
+            forget_at_once: choice.pick(5, [false, true]),
             ..Config::new(id)
         };
         Self {
             config,
             is_cooperative: choice.pick(4, [true, false]),
-            forgets_at_once: choice.pick(5, [false, true]),
             has_recovered: false,
             owed: VecDeque::new(),
             txns: Vec::new(),
@@ -94,11 +93,7 @@ impl Protocol for Caller {
         self.owed.clear();
 
         let builder = Builder::new(self.config.clone()).cooperative_termination(self.is_cooperative);
-        let mut node = builder.start(image, now).expect("an image of its own records");
-        if self.forgets_at_once {
-            node.forget_at_once();
-        }
-        node
+        builder.start(image, now).expect("an image of its own records")
     }
 
     fn tag_of(event: &Event) -> Option<Tag> {

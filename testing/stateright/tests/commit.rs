@@ -142,11 +142,14 @@ impl App for Databases {
         let is_cooperative = !self.is_varied || variant % 2 == 0;
 
         // The votes time out after one retransmission.
-        let config = Config { vote_timeout: Duration::from_millis(500), open_max, ..Config::new(id) };
+        let config = Config {
+            vote_timeout: Duration::from_millis(500),
+            open_max,
+            forget_at_once: true,
+            ..Config::new(id)
+        };
         let builder = Builder::new(config).cooperative_termination(is_cooperative);
-        let mut node = builder.start(image, Time::ZERO).unwrap();
-        node.forget_at_once();
-        node
+        builder.start(image, Time::ZERO).unwrap()
     }
 
     fn commands(&self, id: NodeId, kind: Kind) -> Vec<Command> {
@@ -175,6 +178,7 @@ impl App for Databases {
             Command::Done { txn } => {
                 self.to_finish.remove(&(id, txn));
             }
+            _ => unreachable!("the model does not submit {command:?}"),
         }
     }
 

@@ -8,6 +8,7 @@ use super::message::{Outcome, Txn, Vote};
 
 /// A command from the local caller. Each ends in exactly one event with its tag.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[non_exhaustive]
 pub enum Command {
     /// Begins a transaction with these participants, which may include this node. It ends in
     /// [`Event::Decided`]; see [`Config::vote_timeout`](super::Config::vote_timeout) for how long that can
@@ -29,6 +30,35 @@ pub enum Command {
     Done {
         /// The transaction.
         txn: Txn,
+    },
+    /// Stops waiting for a participant that has lost its disk, and so never returns under this id. It ends in
+    /// [`Event::Noted`]. Transactions that lack the participant's vote are aborted, and commits count as
+    /// acknowledged by it. Without this command its transactions stay open, and other nodes have to remember the
+    /// later ones.
+    ///
+    /// If the lost node was a transaction's only participant, it may have committed what is now reported as
+    /// aborted. If the data of its application has survived, look up the outcome there.
+    ///
+    /// It affects only open transactions, so first stop beginning new ones with that node.
+    ///
+    /// Submit it on every node that coordinates transactions. Submit it again after
+    /// [`Config::vote_timeout`](super::Config::vote_timeout), for the transactions that were being decided,
+    /// and after a restart or failover of this node. **Never name a node that can return**: it could abort what
+    /// the others commit.
+    #[doc(alias("heuristic", "forget_participant", "give_up_on"))]
+    GiveUpOn {
+        /// The lost participant.
+        node: NodeId,
+    },
+    /// Forgets the ended transactions of a coordinator, if enough have accumulated. It ends in [`Event::Noted`].
+    /// Every message of the coordinator does this too, so you need the command only to free the last transactions
+    /// before a long idle period.
+    Forget {
+        /// The coordinator.
+        node: NodeId,
+        /// A value that [`Commit::oldest`](super::Commit::oldest) has returned on that node. With a higher one,
+        /// participants can reach different outcomes.
+        below: u64,
     },
 }
 
@@ -66,7 +96,7 @@ pub enum Event {
         /// The decision.
         outcome: Outcome,
     },
-    /// A `Vote` or `Done` was accepted, but may not be durable: after a crash, [`Event::Prepare`] or
+    /// A command other than `Begin` was accepted, but may not be durable: after a crash, [`Event::Prepare`] or
     /// [`Event::Finish`] can come again.
     ///
     /// So remember which outcomes you have applied. You may forget one if [`Event::Recovered`] does not list
@@ -123,4 +153,7 @@ pub enum Refusal {
     /// [`Event::Recovered`] has listed it. Wait for [`Event::Finish`].
     #[error("the transaction is not waiting for this response")]
     NotAsked,
+    /// [`Command::GiveUpOn`] names this node, which is not lost.
+    #[error("a node cannot give up on itself")]
+    OwnId,
 }

@@ -14,8 +14,7 @@ const PARTICIPANTS: [NodeId; 2] = [NodeId(2), NodeId(3)];
 const MILLI: Duration = Duration::from_millis(1);
 
 fn start(lab: &mut Lab<Commit>, id: NodeId) {
-    lab.start(id, Config::new(id)).expect("a valid disk");
-    lab.node_mut(id).expect("it runs").forget_at_once();
+    lab.start(id, Config { forget_at_once: true, ..Config::new(id) }).expect("a valid disk");
     lab.run(100 * MILLI);
 }
 

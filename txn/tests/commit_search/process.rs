@@ -72,10 +72,14 @@ pub(super) struct Process {
 
 impl Process {
     pub(super) fn start(scope: Scope, id: NodeId, disk: Image, caller: Caller) -> Self {
-        let config = Config { vote_timeout: VOTE_TIMEOUT, resend_after: BACKOFF_MAX / 32, ..Config::new(id) };
+        let config = Config {
+            vote_timeout: VOTE_TIMEOUT,
+            resend_after: BACKOFF_MAX / 32,
+            forget_at_once: true,
+            ..Config::new(id)
+        };
         let builder = Builder::new(config).cooperative_termination(scope.is_cooperative);
-        let mut machine = builder.start(disk.clone(), Time::ZERO).expect("a valid configuration");
-        machine.forget_at_once();
+        let machine = builder.start(disk.clone(), Time::ZERO).expect("a valid configuration");
 
         let out = OutboxOf::<Commit>::new();
         Self { scope, id, machine, out, now: Time::ZERO, disk, unsynced: Vec::new(), caller }
@@ -153,6 +157,9 @@ impl Process {
                 }
             }
             Command::Done { txn } => _ = self.caller.finishing.remove(&txn),
+            Command::GiveUpOn { .. } | Command::Forget { .. } | _ => {
+                unreachable!("the search does not submit {command:?}")
+            }
         }
         self.step(Input::Submit { tag, command }, sent);
     }

@@ -104,10 +104,8 @@ impl Group {
 
     /// Forgets the transactions of the coordinator `from` whose numbers are below `below`.
     pub(super) fn on_ended(&mut self, from: GroupId, below: u64, out: &mut Out) -> Result<(), Unreadable> {
-        if let Some(transactions) = self.transactions()? {
-            transactions.commit.forget(participant_id(from), below, &mut transactions.out);
-        }
-        self.step_commit(Input::Wake, out)
+        let command = Command::Forget { node: participant_id(from), below };
+        self.step_commit(Input::Submit { tag: Tag(0), command }, out)
     }
 
     /// Runs the timers of two-phase commit, and resumes the transactions that an earlier leader left open.
@@ -241,16 +239,16 @@ impl Group {
                 vote_timeout: self.view.config.settings.election_timeout * 2,
                 resend_after: self.view.config.settings.heartbeat,
                 share_bytes_max: 2 * BYTES_MAX,
+                forget_at_once: true,
                 ..commit::Config::new(participant_id(self.id))
             };
 
             // With cooperative termination, a shard that is down would make the others remember all later
             // transactions.
-            let mut commit = commit::Builder::new(config)
+            let commit = commit::Builder::new(config)
                 .cooperative_termination(false)
                 .start(self.replicated.commits.clone(), self.clock.now())
                 .map_err(|why| Unreadable::because(format!("two-phase commit cannot be recovered: {why}")))?;
-            commit.forget_at_once();
 
             *transactions = Some(Box::new(Transactions {
                 commit,

@@ -63,13 +63,15 @@ impl Scripted for Transfers {
 
     fn plausible_command(&self, g: &mut Gen, near: &Commit) -> commit::Command {
         let txn = random_txn(g, near);
-        match below(g, 4) {
-            0 => self.command(0, &mut Rng::new(u64::arbitrary(g))),
-            1 => commit::Command::Begin {
+        match below(g, 10) {
+            0 | 1 => self.command(0, &mut Rng::new(u64::arbitrary(g))),
+            2 | 3 => commit::Command::Begin {
                 shares: (0..below(g, 4)).map(|_| (some_node(g, 5), random_share(g))).collect(),
             },
-            2 => commit::Command::Vote { txn, vote: random_vote(g) },
-            _ => commit::Command::Done { txn },
+            4 | 5 => commit::Command::Vote { txn, vote: random_vote(g) },
+            6 | 7 => commit::Command::Done { txn },
+            8 => commit::Command::GiveUpOn { node: some_node(g, 5) },
+            _ => commit::Command::Forget { node: txn.node, below: FIRST_INCARNATION + below(g, 5) },
         }
     }
 
@@ -92,7 +94,14 @@ impl Scripted for Transfers {
         let resend_after = settings.millis(100);
         let share_bytes_max = settings.size(8);
         let open_max = settings.size(20);
-        Some(commit::Config { id, vote_timeout, resend_after, share_bytes_max, open_max })
+        Some(commit::Config {
+            id,
+            vote_timeout,
+            resend_after,
+            share_bytes_max,
+            open_max,
+            ..commit::Config::new(id)
+        })
     }
 
     /// A generous estimate for the transactions that a node coordinates or takes part in, and for what it

@@ -29,6 +29,8 @@ const INITIAL: i64 = 100;
 const RENAME: i64 = i64::MAX;
 /// Each share has the largest size.
 const SHARE_BYTES_MAX: usize = size_of::<i64>();
+/// A participant that is lost permanently. No plan has a node with this id.
+const LOST: NodeId = NodeId(63);
 
 /// Nodes with one account each.
 #[derive(Clone, Copy, Debug, Default)]
@@ -48,7 +50,14 @@ impl Subject for Transfers {
             2 => 16,
             _ => 100,
         };
-        Config { id, vote_timeout, resend_after, share_bytes_max: SHARE_BYTES_MAX, open_max }
+        Config {
+            id,
+            vote_timeout,
+            resend_after,
+            share_bytes_max: SHARE_BYTES_MAX,
+            open_max,
+            ..Config::new(id)
+        }
     }
 
     /// In a third of the plans, each start draws whether the node uses cooperative termination. In the plans with
@@ -62,15 +71,12 @@ impl Subject for Transfers {
         now: Time,
     ) -> Result<Commit, RecoverError> {
         let is_cooperative = plan.seed % 3 > 0 || Rng::new(seed).below(3) == 0;
-        let mut node = Builder::new(config).cooperative_termination(is_cooperative).start(image, now)?;
-        if has_careless_callers(plan) && seed % 2 == 0 {
-            node.forget_at_once();
-        }
-        Ok(node)
+        let config = Config { forget_at_once: has_careless_callers(plan) && seed % 2 == 0, ..config };
+        Builder::new(config).cooperative_termination(is_cooperative).start(image, now)
     }
 
     fn app(&self, _: NodeId, plan: &Plan) -> Account {
-        Account::new(INITIAL, has_careless_callers(plan))
+        Account::new(INITIAL, has_careless_callers(plan), has_lost_participant(plan))
     }
 
     /// Moves money between some of the first three nodes. A node whose balance does not change only reads.
@@ -121,6 +127,7 @@ impl Subject for Transfers {
                 Event::Refused { refusal: Refusal::Busy, .. } => marks.hit(BUSY),
                 Event::Refused { command: Command::Vote { .. }, .. } => marks.hit(VOTE_NOT_ASKED),
                 Event::Refused { command: Command::Done { .. }, .. } => marks.hit(DONE_NOT_ASKED),
+                Event::Refused { refusal: Refusal::OwnId, .. } => marks.hit(OWN_ID),
                 _ => {}
             }
         }
@@ -220,6 +227,7 @@ const TOO_LARGE: &str = "a share was too large";
 const BUSY: &str = "a coordinator had too many open transactions";
 const VOTE_NOT_ASKED: &str = "a vote was rejected";
 const DONE_NOT_ASKED: &str = "an acknowledgement was rejected";
+const OWN_ID: &str = "a node was asked to give up on itself";
 const MARKS: &[&str] = &[
     COMMITTED,
     ABORTED,
@@ -236,11 +244,17 @@ const MARKS: &[&str] = &[
     BUSY,
     VOTE_NOT_ASKED,
     DONE_NOT_ASKED,
+    OWN_ID,
 ];
 
 /// Whether the applications also submit commands that are invalid, early or repeated.
 const fn has_careless_callers(plan: &Plan) -> bool {
     plan.seed % 7 == 6
+}
+
+/// Whether the applications also begin transactions with [`LOST`], and give up on it.
+fn has_lost_participant(plan: &Plan) -> bool {
+    plan.seed % 11 == 10 && broken_link(plan).is_none()
 }
 
 /// The ends of a link that is broken until the end of the run.

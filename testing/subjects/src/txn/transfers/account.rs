@@ -8,7 +8,7 @@ use quorate_machine::{NodeId, Rng};
 use quorate_sim::{Answers, App};
 use quorate_txn::commit::{Command, Commit, Event, Outcome, Txn, Vote};
 
-use super::{RENAME, SHARE_BYTES_MAX, encode};
+use super::{LOST, RENAME, SHARE_BYTES_MAX, encode};
 
 /// A node's account, in a database that supports prepared transactions. All of its state is durable
 /// immediately.
@@ -22,11 +22,12 @@ pub struct Account {
     /// The outcomes that were applied.
     pub(super) applied: BTreeMap<Txn, Outcome>,
     is_careless: bool,
+    has_lost_participant: bool,
 }
 
 impl Account {
-    pub(super) fn new(balance: i64, is_careless: bool) -> Self {
-        Self { balance, is_careless, ..Self::default() }
+    pub(super) fn new(balance: i64, is_careless: bool, has_lost_participant: bool) -> Self {
+        Self { balance, is_careless, has_lost_participant, ..Self::default() }
     }
 }
 
@@ -73,8 +74,28 @@ impl App<Commit> for Account {
                 let latency = random_latency(answers.rng());
                 answers.submit_after(latency, Command::Done { txn: *txn });
             }
+            Event::Decided { .. } if self.has_lost_participant && answers.rng().below(2) == 0 => {
+                involve_lost_participant(answers);
+            }
             Event::Decided { .. } | Event::Noted { .. } | Event::Refused { .. } => {}
         }
+    }
+}
+
+/// Begins a transaction with the lost participant, and gives up on it later. If it is the only participant, nothing
+/// else ends the transaction.
+fn involve_lost_participant(answers: &mut Answers<'_, Command, ()>) {
+    let mut shares = vec![(LOST, encode(RENAME))];
+    if answers.rng().below(2) == 0 {
+        let other = NodeId(1 + answers.rng().below(3));
+        shares.push((other, encode(RENAME)));
+    }
+    answers.submit(Command::Begin { shares });
+
+    let latency = random_latency(answers.rng());
+    answers.submit_after(latency, Command::GiveUpOn { node: LOST });
+    if answers.rng().below(4) == 0 {
+        answers.submit(Command::GiveUpOn { node: answers.node() });
     }
 }
 
