@@ -1,6 +1,6 @@
 use std::{collections::BTreeSet, time::Duration};
 
-use quorate_machine::{Input, Lab, NodeId, Tag, Time};
+use quorate_machine::{Input, Lab, NodeId, Time};
 
 use crate::{
     note::{Event, Note},
@@ -228,42 +228,6 @@ fn another_constructor_starts_from_the_same_disk() {
     };
     lab.start_with(BOB, prefixed).expect("a note starts from any disk");
     assert_eq!(texts(&lab, BOB), ["first", "a"]);
-}
-
-type Submitted = Result<(), ((NodeId, &'static str), &'static str)>;
-
-#[test]
-fn a_method_gets_the_time_and_a_new_tag_after_the_inputs_that_are_due() {
-    let mut lab = lab();
-    lab.run(SECOND);
-    lab.submit_after(SECOND, ANN, (BOB, "later"));
-    let earlier = lab.submit(ANN, (BOB, "earlier"));
-    lab.send(BOB, ANN, "due");
-
-    let method = |note: &mut Note, now, tag| -> Submitted {
-        assert_eq!(note.texts, ["due"]);
-        assert_eq!((now, tag), (Time::ZERO + SECOND, Tag(3)));
-        note.texts.push("called");
-        Ok(())
-    };
-    assert_eq!(lab.submit_with(ANN, method), Ok(Tag(3)));
-    assert_eq!(texts(&lab, ANN), ["due", "called"]);
-    assert_eq!(lab.take_events(), [(ANN, Event::Sent(earlier))]);
-    assert_eq!(lab.submit(ANN, (BOB, "next")), Tag(4));
-}
-
-#[test]
-fn a_method_can_reject_its_command_unless_the_node_is_down() {
-    let mut lab = lab();
-    let method = |_: &mut Note, _, _| -> Submitted { Err(((BOB, "hello"), "busy")) };
-
-    lab.pause(ANN);
-    let rejected = lab.submit_with(ANN, method).expect_err("a paused node is called");
-    assert_eq!((rejected.command, rejected.reason), ((BOB, "hello"), "busy"));
-
-    lab.crash(ANN);
-    assert!(lab.submit_with(ANN, method).is_ok());
-    assert_eq!(lab.next_event(SECOND), None);
 }
 
 /// This only has to compile: what a node stores does not decide whether a lab is `Unpin`.

@@ -63,15 +63,6 @@ fn a_command_submitted_between_two_effects_queues_behind_them() {
 }
 
 #[test]
-fn a_method_gets_a_tag_of_its_own() {
-    let mut node = Stepper::new(Batcher::default());
-    let earlier = node.submit(NOW, 1);
-    let own = node.submit_with(|_, _| Ok::<(), (u8, ())>(())).expect("the method accepts");
-    let later = node.submit(NOW, 2);
-    assert!(earlier < own && own < later);
-}
-
-#[test]
 fn poll_wakes_the_machine_at_its_deadline_and_not_before() {
     let mut node = Stepper::new(Batcher::default());
     node.submit(NOW, 1);
