@@ -95,7 +95,13 @@ async fn a_store_with_conditional_writes_keeps_its_keys() {
 /// `117ec2b6/write_store.sh` wrote these.
 #[tokio::test]
 async fn the_stores_of_the_other_releases_keep_their_keys() {
-    assert_keys_are_kept("117ec2b6/store", 2, &KEPT_BY_1BE35DC3).await;
+    let releases = [
+        "c3b4687a", "20208aa5", "8d47aaad", "4474631e", "bd1ae58f", "3a1fa4d8", "41b22ef1", "2226cb42",
+        "117ec2b6",
+    ];
+    for release in releases {
+        assert_keys_are_kept(&format!("{release}/store"), 2, &KEPT_BY_1BE35DC3).await;
+    }
 }
 
 /// `CURRENT` does not say which segment is the last.
