@@ -46,6 +46,18 @@ impl Log {
         Record::Incarnation(finding | self.incarnation.number())
     }
 
+    /// Call it before a start records its incarnation. If the two lists agree, most WALs need no finding, because no
+    /// later list could count. That of a node without a promise does, or it could pass for the WAL of a joining node.
+    pub(crate) fn confirm_without_promise(&mut self) {
+        let Some(snapshot) = self.snapshots.latest() else { return };
+        let has_entries = snapshot.last != LogId::ZERO;
+        let agrees =
+            names_initial_voter(snapshot, &self.config) && *snapshot.epoch.voters == self.config.voters;
+        if has_entries && agrees && self.ballots.promised() == Ballot::ZERO {
+            self.initial_voters = InitialVoters::Confirmed;
+        }
+    }
+
     /// The record of this snapshot follows, and replaces the one from which the node knows its initial voters. These
     /// records need no ticket, because a crash that loses them also loses the snapshot.
     pub(crate) fn keep_finding(&mut self, snapshot: &Snapshot, out: &mut OutboxOf<Self>) {
@@ -65,20 +77,24 @@ impl Log {
 /// Finds out what the WAL and the configuration together show about the initial voters. If the snapshot evidently has
 /// contacts, the configured voters replace them.
 pub(crate) fn find_initial_voters(image: &mut Image, config: &Config) -> InitialVoters {
-    let recorded = image.incarnation & FINDING_MASK;
+    let recorded = match image.incarnation & FINDING_MASK {
+        CONFIRMED => InitialVoters::Confirmed,
+        IN_DOUBT => InitialVoters::InDoubt,
+        _ => InitialVoters::Evident,
+    };
     let has_promised = image.promised != Ballot::ZERO;
     let has_voted_at_first = image.vote.epoch == Index::ZERO && image.vote.ballot != Ballot::ZERO;
     let Some(snapshot) = &mut image.snapshot else { return InitialVoters::Evident };
 
-    if !names_initial_voter(snapshot, config) {
+    if recorded == InitialVoters::Confirmed || !snapshot.epoch.is_initial() {
+        return recorded;
+    }
+    if !snapshot.epoch.voters.contains(config.id) {
         // Contacts would exclude a node that has voted among the initial voters.
-        if snapshot.epoch.is_initial() && has_voted_at_first {
+        if has_voted_at_first {
             snapshot.epoch.voters = Arc::new(config.voters.clone());
         }
         return InitialVoters::Evident;
-    }
-    if recorded == CONFIRMED {
-        return InitialVoters::Confirmed;
     }
     if snapshot.last == LogId::ZERO {
         return InitialVoters::Evident; // the node's own record
@@ -90,14 +106,13 @@ pub(crate) fn find_initial_voters(image: &mut Image, config: &Config) -> Initial
         return InitialVoters::Evident;
     }
 
-    let is_doubtful = recorded == IN_DOUBT || is_ambiguous(snapshot);
-    if *snapshot.epoch.voters == config.voters {
-        // Most WALs need no finding, because no later list could count.
-        if is_doubtful || !has_promised { InitialVoters::Confirmed } else { InitialVoters::Evident }
-    } else if is_doubtful {
-        InitialVoters::InDoubt
-    } else {
+    let is_doubtful = recorded == InitialVoters::InDoubt || is_ambiguous(snapshot);
+    if !is_doubtful {
         InitialVoters::Evident
+    } else if *snapshot.epoch.voters == config.voters {
+        InitialVoters::Confirmed
+    } else {
+        InitialVoters::InDoubt
     }
 }
 

@@ -83,21 +83,25 @@ pub fn an_imported_log_has_one_majority_after_its_list_is_edited() {
     }
 }
 
-/// A node that has never promised could otherwise take the second list for its contacts.
 #[test]
 pub fn lists_that_have_agreed_once_survive_checkpoints() {
+    let mut image = checkpoint(&recover(stored(&[1, 2, 3]), &[1, 2, 3]));
+    for list in [&[1, 2, 3, 4, 5][..], &[1], &[4]] {
+        let log = recover(image, list);
+        assert_eq!(*log.voters(), voters(&[1, 2, 3]), "{list:?}");
+        image = checkpoint(&log);
+    }
+}
+
+#[test]
+pub fn a_node_without_a_promise_does_not_take_a_later_list_for_its_contacts() {
     let last = LogId { ballot: Ballot { round: 7, node: id(2) }, ..IMPORTED };
     let snapshot = Some(Snapshot::new(last, epoch(&[1, 2, 3]), vec!["state".into()]));
-    let never_promised = Image { base: last, snapshot, ..Image::default() };
+    let lab = cluster(&[1], &Image { base: last, snapshot, ..Image::default() }, &[1, 2, 3]);
 
-    for image in [stored(&[1, 2, 3]), never_promised] {
-        let mut image = checkpoint(&recover(image, &[1, 2, 3]));
-        for list in [&[1, 2, 3, 4, 5][..], &[1], &[4]] {
-            let log = recover(image, list);
-            assert_eq!(*log.voters(), voters(&[1, 2, 3]), "{list:?}");
-            image = checkpoint(&log);
-        }
-    }
+    let image = lab.net.disk(id(1)).expect("a valid WAL").clone();
+    assert_eq!(image.promised, Ballot::ZERO);
+    assert_eq!(*recover(image, &[4]).voters(), voters(&[1, 2, 3]));
 }
 
 /// The snapshot replaces the record of the initial voters. An operator then adds two nodes by editing the list, which has
@@ -172,6 +176,12 @@ pub fn a_doubt_survives_a_compaction_and_ends_with_a_membership_change() {
     // Node 2 needs the promise of node 1.
     lab.allow(|from, _, body| from == 2 || *body != Body::PreVote);
     assert_eq!(lab.elect(), id(2));
+
+    lab.pass(ELECTION);
+    lab.compact(id(1), "state");
+    lab.pass(ELECTION);
+    start(&mut lab, 1, &[1, 4, 5]);
+    assert_eq!(*lab.log(id(1)).voters(), voters(&[1, 2, 3]));
 }
 
 #[test]
@@ -217,7 +227,7 @@ pub fn a_node_in_doubt_counts_for_no_node_that_only_its_configuration_names() {
     assert_eq!(outcome(&lab, id(4), read), Some("refused"));
 }
 
-/// The WAL of a cluster without imported entries stays as 0.1.13 writes it.
+/// Without imported entries, the WAL of a node that has promised stays as 0.1.13 writes it.
 #[test]
 pub fn an_ordinary_wal_has_only_the_count_of_starts_in_its_incarnation() {
     let (mut lab, leader) = Lab::with_leader(3);

@@ -222,6 +222,11 @@ impl Protocol for Cluster {
     }
 }
 
+/// The count of starts in a stored incarnation, without what its two highest bits say about the initial voters.
+const fn starts(incarnation: u64) -> u64 {
+    incarnation & (u64::MAX >> 2)
+}
+
 fn uncommitted(log: &Log) -> impl Iterator<Item = &Entry> {
     let committed = log.status().committed;
     log.entries().filter(move |(index, _)| *index > committed).map(|(_, entry)| entry)

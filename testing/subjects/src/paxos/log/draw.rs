@@ -142,6 +142,7 @@ fn body(g: &mut Gen, scene: Scene) -> Body {
         }
         17 => {
             let (incarnation, sequence) = request_id(g);
+            let sequence = sequence.min(u64::MAX / 2); // the encoding has other uses for the highest numbers
             Body::AnsweredRead { incarnation, sequence, upto: scene.index(g) }
         }
         18 => Body::Nudge,

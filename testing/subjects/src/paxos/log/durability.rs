@@ -28,7 +28,7 @@ pub fn is_durable(message: &Message, log: &Log, image: &Image, first_epoch: Inde
         Body::Part { last, part, bytes, .. } => has_epoch && has_chunk(image, *last, *part, bytes),
         // A later incarnation must not mistake the response for its own.
         Body::Forward { incarnation, .. } | Body::AskRead { incarnation, .. } => {
-            image.incarnation >= *incarnation
+            super::starts(image.incarnation) >= *incarnation
         }
         // It speaks of a ballot that no later incarnation leads, and the receiver waits for the entry's commit.
         Body::Forwarded { .. } => true,

@@ -89,7 +89,7 @@ impl NodeStep<'_> {
     pub(super) fn recover(&mut self, log: &Log, image: &Image) -> Checked {
         let ballot = image.entries.back().map_or(image.base.ballot, |entry| entry.ballot);
         let state = State {
-            incarnation: image.incarnation,
+            incarnation: crate::paxos::log::starts(image.incarnation),
             promised: image.promised,
             vote: image.vote,
             log: LogId { ballot, index: image.last() },
