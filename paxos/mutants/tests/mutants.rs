@@ -52,7 +52,7 @@ const CHANGING: log::Cluster = log::Cluster { changes_voters: true };
 const SIMULATIONS: &[hunt::Simulation] = &[
     ("plans", 2_000, registers::plan, |mutant| Seeded::in_plans(mutant, registers::Cluster)),
     ("log plans", 900, log::plans::plan, |mutant| Seeded::in_plans(mutant, FIXED)),
-    ("plans with other voters", 700, log::joins::plan, |mutant| Seeded::in_plans(mutant, CHANGING)),
+    ("plans with other voters", 1_400, log::joins::plan, |mutant| Seeded::in_plans(mutant, CHANGING)),
     ("aimed plans", 600, |seed| CHANGING.aimed_plan(seed), |mutant| Seeded::in_plans(mutant, CHANGING)),
     ("catch-up", 200, |seed| FIXED.catch_up_plan(seed), |mutant| Seeded::in_plans(mutant, FIXED)),
     ("endurance", 40, endurance::plan, |mutant| {

@@ -3,7 +3,7 @@
 use core::{cell::Cell, time::Duration};
 use std::rc::Rc;
 
-use quorate_machine::{NodeId, Rng};
+use quorate_machine::{NodeId, Rng, Tag};
 use quorate_paxos::log::{Body, Command, Event, Index, Refusal};
 
 use super::{
@@ -23,14 +23,15 @@ fn change(lab: &mut Lab, node: NodeId, ids: &[u64]) -> Option<&'static str> {
 }
 
 /// Submits a change to a leader, and runs until that has found the voters ready and appended the change.
-fn append_change(lab: &mut Lab, leader: NodeId, ids: &[u64]) {
+fn append_change(lab: &mut Lab, leader: NodeId, ids: &[u64]) -> Tag {
     let last = lab.status(leader).last;
-    lab.change_voters(leader, ids);
+    let tag = lab.change_voters(leader, ids);
 
     let deadline = lab.net.now() + ELECTION;
     while lab.status(leader).last == last {
         assert!(lab.net.next_step(deadline).is_some(), "the voters are not ready");
     }
+    tag
 }
 
 #[test]
@@ -372,27 +373,22 @@ pub fn a_node_that_was_replaced_while_down_learns_of_it_while_its_replacement_le
     }
 }
 
-/// A node can enter two epochs within one sync of its disk. The caller stops the old voter once the change is confirmed.
+/// A node can enter two epochs within one sync of its disk. The caller stops the old voters once the change is confirmed.
 #[test]
 pub fn a_change_is_confirmed_only_once_its_own_epoch_is_durable() {
-    let [old, new] = [id(1), id(2)];
-    let mut lab = Lab::with(&[1, 2], &[1], |_| {});
-    lab.pass(7 * ELECTION);
+    let (mut lab, leader) = Lab::with_leader(3);
+    let [slow, fast] = others(leader);
+    lab.pass(ELECTION);
 
-    // The joining node learns of a first change, and half a sync later of the one that makes it the voter.
-    lab.net.delay_disk(new, Duration::from_secs(1));
-    lab.change_voters(old, &[1]);
-    pass_until(&mut lab, |lab| lab.net.unsynced(new).next().is_some());
+    // One follower learns of a first change, and half a sync later of a second one, which only it can confirm.
+    lab.net.delay_disk(slow, Duration::from_secs(1));
+    lab.change_voters(leader, &[1, 2, 3]);
     lab.pass(Duration::from_millis(500));
-    let change = lab.change_voters(old, &[2]);
-    pass_until(&mut lab, |lab| outcome(lab, old, change) == Some("proposed"));
+    let change = append_change(&mut lab, leader, &[1, 2, 3]);
+    lab.allow(move |from, _, body| from != fast.0 || !matches!(body, Body::Fetched { .. }));
+    pass_until(&mut lab, |lab| outcome(lab, leader, change) == Some("proposed"));
 
-    lab.crash(old);
-    lab.crash(new);
-    lab.net.delay_disk(new, Duration::from_millis(1));
-    lab.start(new);
-    let write = lab.propose_and_pass(new, "x", 7 * ELECTION);
-    assert_eq!(outcome(&lab, new, write), Some("proposed"), "the new voter must know the confirmed change");
+    assert_eq!(lab.net.disk(slow).expect("a valid WAL").committed, Index(2));
 }
 
 #[track_caller]

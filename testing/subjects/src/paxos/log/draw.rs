@@ -81,6 +81,12 @@ fn request_id(g: &mut Gen) -> (u64, u64) {
     (near(g, 1), near(g, 2))
 }
 
+/// The id of a read request. The encoding has other uses for the highest sequence numbers, which no node reaches.
+fn read_id(g: &mut Gen) -> (u64, u64) {
+    let (incarnation, sequence) = request_id(g);
+    (incarnation, sequence.min(u64::MAX / 2))
+}
+
 /// A message of any kind. Purely random messages rarely elect a leader, so a third of the messages have
 /// the node's own ballot, and grant a candidate's latest request.
 pub(super) fn message(g: &mut Gen, scene: Scene) -> Message {
@@ -137,12 +143,11 @@ fn body(g: &mut Gen, scene: Scene) -> Body {
             Body::Forwarded { incarnation, sequence, first }
         }
         16 => {
-            let (incarnation, sequence) = request_id(g);
+            let (incarnation, sequence) = read_id(g);
             Body::AskRead { incarnation, sequence }
         }
         17 => {
-            let (incarnation, sequence) = request_id(g);
-            let sequence = sequence.min(u64::MAX / 2); // the encoding has other uses for the highest numbers
+            let (incarnation, sequence) = read_id(g);
             Body::AnsweredRead { incarnation, sequence, upto: scene.index(g) }
         }
         18 => Body::Nudge,
