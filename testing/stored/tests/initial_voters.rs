@@ -1,4 +1,5 @@
-//! The record of the initial voters in imported Paxos logs without a snapshot. `2226cb42/write_paxos.rs` wrote them.
+//! The record of the initial voters in imported Paxos logs without a snapshot. `2226cb42/write_paxos.rs` wrote them,
+//! and `040d5696/write_paxos.rs` has continued one.
 
 use std::{fs, time::Duration};
 
@@ -68,4 +69,19 @@ fn a_voter_does_not_commit_alone_after_its_list_was_edited() {
         let lines = start_and_propose(&mut stored(file), &NODES[..1], "alone");
         assert!(!lines.contains(&"alone".into()), "{file}");
     }
+}
+
+/// The snapshots end at an entry of a stored voter, so only the incarnation shows the doubt.
+#[test]
+fn a_doubt_about_the_initial_voters_and_their_confirmation_are_kept() {
+    let mut lab = stored("040d5696/paxos.records");
+    let all = Voters::majority(NODES).unwrap();
+    for id in NODES {
+        lab.start(id, Config::new(id, Voters::majority([id]).unwrap())).unwrap();
+    }
+    assert_eq!(*lab.node(NODES[0]).unwrap().voters(), Voters::joint(NODES, [NODES[0]]).unwrap());
+    assert_eq!(*lab.node(NODES[1]).unwrap().voters(), all);
+
+    assert_eq!(start_and_propose(&mut lab, &NODES, "today"), ["imported", "first", "second", "today"]);
+    assert_eq!(*lab.node(NODES[0]).unwrap().voters(), all);
 }
