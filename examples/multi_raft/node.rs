@@ -132,7 +132,7 @@ impl Node {
     }
 
     fn log_ignored(&mut self, now: Time, group: Group) {
-        let Some(ignored) = self.fleet.machine().get(&group).and_then(|it| it.last_ignored()) else { return };
+        let Some(ignored) = self.fleet.machine().get(&group).and_then(RaftNode::last_ignored) else { return };
         let is_due =
             self.logged.get(&group).is_none_or(|last| *last != ignored && now >= last.at + LOG_INTERVAL);
         if is_due && ignored.reason.needs_operator() {

@@ -21,7 +21,7 @@ macro_rules! impl_entries {
             /// The entries from position `from` on. Allocates only if some are left out.
             #[must_use]
             #[inline]
-            pub fn suffix(self, from: usize) -> Self {
+            pub(crate) fn suffix(self, from: usize) -> Self {
                 if from == 0 { self } else { Self(self.0.without_first(from)) }
             }
 

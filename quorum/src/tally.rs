@@ -64,11 +64,6 @@ impl Tally {
         self.granted.len()
     }
 
-    /// The number of rejections.
-    pub const fn refused(&self) -> usize {
-        self.refused.len()
-    }
-
     pub(crate) fn record_slot(&mut self, slot: usize, granted: bool) -> bool {
         if (self.granted | self.refused).contains(slot) {
             return false;

@@ -108,6 +108,17 @@ fn committed_of_large_clusters_equals_a_sort() {
     check(law as fn(Large));
 }
 
+/// The state of an election with these votes, by place. `None` is a vote that has not arrived.
+fn outcome_of(voters: &Voters, ballots: &[Option<bool>]) -> Outcome {
+    let mut tally = Tally::default();
+    for &voter in voters.ids() {
+        if let Some(granted) = ballots[place(voter)] {
+            tally.record(voters, voter, granted);
+        }
+    }
+    tally.outcome(voters)
+}
+
 #[test]
 fn tally_is_lost_exactly_when_no_further_votes_can_win() {
     fn law<const N: usize>(cluster: Cluster<N>) {
@@ -121,7 +132,7 @@ fn tally_is_lost_exactly_when_no_further_votes_can_win() {
             (false, true) => Outcome::Pending,
             (false, false) => Outcome::Lost,
         };
-        assert_eq!(cluster.sides.voters().tally(|node| cluster.votes[place(node)]), expected);
+        assert_eq!(outcome_of(&cluster.sides.voters(), &cluster.votes), expected);
     }
     for_one_to_nine_voters!(law);
 }
@@ -142,9 +153,8 @@ fn tally_counts_only_first_votes_and_keeps_its_decision() {
 
             assert_eq!(counted, counts);
             assert!(before == Outcome::Pending || before == outcome);
-            assert_eq!(outcome, voters.tally(|node| first_votes[place(node)]));
+            assert_eq!(outcome, outcome_of(&voters, &first_votes));
             assert_eq!(tally.granted(), all.places().filter(|p| first_votes[*p] == Some(true)).count());
-            assert_eq!(tally.refused(), all.places().filter(|p| first_votes[*p] == Some(false)).count());
         }
     }
     for_one_to_nine_voters!(law);

@@ -5,12 +5,14 @@
 //! |---|---|
 //! | `members.rs` | a membership, and its encoding in the log |
 //! | `log.rs` | the memberships in the log, and the one in effect |
+//! | `edit.rs` | how a list of edits gives the next membership |
 //! | `change.rs` | how a leader takes a change through joint consensus |
 //! | `readiness.rs` | when the new voters have caught up far enough |
 //! | `removal.rs` | how a node learns that it has been removed |
 //! | `rejoin.rs` | how a node that has lost its WAL returns under its old id |
 
 mod change;
+mod edit;
 pub(crate) mod log;
 pub(crate) mod members;
 pub(crate) mod readiness;

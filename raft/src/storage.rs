@@ -6,7 +6,7 @@
 //! | `record.rs` | the records of the WAL, and the image that they add up to |
 //! | `disk.rs` | which records are durable, and what a node does once one is |
 //! | `recover.rs` | restarts and checkpoints |
-//! | `snapshot.rs` | snapshots, and how a follower installs its leader's (Raft §7) |
+//! | `snapshot.rs` | a node's snapshots, and how a follower installs its leader's (Raft §7) |
 //! | `compaction.rs` | how a node adopts its application's snapshot, and shortens its log |
 //! | `capacity.rs` | memory limits, backpressure, and when to take a snapshot |
 

@@ -7,8 +7,11 @@ use std::{fmt::Debug, sync::Arc};
 use bytes::Bytes;
 use quickcheck::{Arbitrary, Gen, QuickCheck};
 use quorate_machine::NodeId;
-use quorate_raft::{Body, Entries, Entry, Index, LogId, Message, Payload, Record, Term};
-use quorate_subjects::raft::draw::{self, Scene};
+use quorate_raft::{Body, Chunk, Entries, Entry, Index, LogId, Message, Payload, Record, Term};
+use quorate_subjects::raft::{
+    draw::{self, Scene},
+    samples,
+};
 use serde::{Serialize, de::DeserializeOwned};
 
 #[derive(Clone, Debug)]
@@ -85,7 +88,7 @@ fn the_bounds_hold_at_the_extremes() {
         }
         let records = [
             Record::Append { first: id.index, entries, committed: id.index },
-            Record::Part { last: id, part: u32::MAX, bytes },
+            Record::Part { last: id, part: u32::MAX, bytes: Chunk::from_stored(bytes) },
             Record::Snapshot { last: id, parts: u32::MAX, base: id, keep: true },
             Record::Vote { term: id.term, vote: Some(NodeId(number)) },
         ];
@@ -98,9 +101,10 @@ fn the_bounds_hold_at_the_extremes() {
 #[test]
 fn garbage_is_an_error_or_a_value_and_never_a_panic() {
     fn holds(garbage: Vec<u8>) {
-        // If garbage decodes, the result can be encoded and decoded again.
+        // If garbage decodes, the result can be encoded and decoded again. A named kind may have a reserved value in a
+        // field, which its first encoding changes.
         if let Ok(message) = postcard::from_bytes::<Message>(&garbage) {
-            assert_returns(&message);
+            assert_returns(&postcard::from_bytes::<Message>(&encode(&message)).expect("a valid encoding"));
         }
         if let Ok(record) = postcard::from_bytes::<Record>(&garbage) {
             assert_returns(&record);
@@ -118,14 +122,30 @@ fn corrupt_bytes_never_decode_to_the_original() {
         let mut changed = whole.clone();
         changed[at] ^= change | 1;
         assert!(postcard::from_bytes::<Message>(&whole[..at]).is_err());
-        assert_ne!(postcard::from_bytes::<Message>(&changed).as_ref(), Ok(&message));
+
+        // These are encoded with a field that means nothing.
+        if !matches!(message.body, Body::TimeoutNow | Body::QuerySupport | Body::ReportSupport { .. }) {
+            assert_ne!(postcard::from_bytes::<Message>(&changed).as_ref(), Ok(&message));
+        }
     }
     check(holds as fn(SomeMessage, usize, u8));
 }
 
+/// The next release may write each kind under its own name, as a `Body` outside a message is written.
 #[test]
-fn debug_prints_a_notice_by_its_name_and_other_messages_with_their_fields() {
-    let forwarded = |incarnation| Body::Forwarded { incarnation, sequence: 0, first: None };
-    let printed = [forwarded(u64::MAX), forwarded(3), Body::Nudge].map(|body| format!("{body:?}"));
-    assert_eq!(printed, ["TimeoutNow", "Forwarded { incarnation: 3, sequence: 0, first: None }", "Nudge"]);
+fn every_kind_is_also_read_in_its_named_form() {
+    for (name, message) in samples::messages() {
+        let named = encode(&(message.term, &message.body));
+        assert_eq!(postcard::from_bytes(&named), Ok(message), "{name}");
+    }
+}
+
+/// A peer of 0.1.13 cannot decode a later one.
+#[test]
+fn no_kind_after_the_nudge_is_written() {
+    let nudge = encode(&Body::Nudge)[0];
+    for (name, message) in samples::messages() {
+        let kind = encode(&message)[encode(&message.term).len()];
+        assert!(kind <= nudge, "{name}");
+    }
 }

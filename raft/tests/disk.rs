@@ -4,7 +4,7 @@ use core::time::Duration;
 
 use quorate_machine::{Lab, NodeId};
 use quorate_quorum::Voters;
-use quorate_raft::{Body, Command, Config, Event, Message, Raft, Role, Term};
+use quorate_raft::{Body, Command, Config, Event, Message, RaftNode, Role, Term};
 
 const IDS: [NodeId; 3] = [NodeId(1), NodeId(2), NodeId(3)];
 
@@ -13,7 +13,7 @@ fn config(id: NodeId) -> Config {
 }
 
 /// Lets the nodes work until one of them has this role.
-fn reach(lab: &mut Lab<Raft>, role: Role) -> NodeId {
+fn reach(lab: &mut Lab<RaftNode>, role: Role) -> NodeId {
     loop {
         let (id, event) = lab.next_event(Duration::from_secs(10)).expect("a node with this role");
         if matches!(event, Event::Role { role: new, .. } if new == role) {
@@ -27,7 +27,7 @@ fn a_leader_whose_disk_stops_answering_steps_down() {
     let mut lab = Lab::new();
     let disk_timeout = Duration::from_millis(400);
     for id in IDS {
-        lab.start(id, Config { disk_timeout, ..config(id) }).expect("a valid configuration");
+        lab.start(id, Config { disk_timeout, ..config(id) }.into()).expect("a valid configuration");
     }
     let leader = reach(&mut lab, Role::Leader);
     lab.run(Duration::from_secs(1));
@@ -48,12 +48,12 @@ fn a_leader_whose_disk_stops_answering_steps_down() {
 /// after a crash.
 #[test]
 fn a_candidate_is_not_elected_before_its_own_vote_is_durable() {
-    let mut lab: Lab<Raft> = Lab::new();
+    let mut lab: Lab<RaftNode> = Lab::new();
     let [own, others @ ..] = IDS;
-    lab.start(own, config(own)).expect("a valid configuration");
+    lab.start(own, config(own).into()).expect("a valid configuration");
     lab.delay_disk(own, Duration::MAX);
     reach(&mut lab, Role::PreCandidate);
-    let status = |lab: &Lab<Raft>| lab.node(own).expect("it runs").status();
+    let status = |lab: &Lab<RaftNode>| lab.node(own).expect("it runs").status();
     let campaign = status(&lab).term.next();
     let body = Body::PreVoted { campaign, granted: true };
     lab.send(others[0], own, Message { term: Term(0), body });
@@ -77,11 +77,11 @@ fn a_candidate_is_not_elected_before_its_own_vote_is_durable() {
 /// A sync outlasts its election timeout.
 #[test]
 pub(crate) fn the_only_voter_leads_its_first_term() {
-    let mut lab = Lab::<Raft>::new();
+    let mut lab = Lab::<RaftNode>::new();
     let own = IDS[0];
     let config = Config::new(own, Voters::majority([own]).expect("one id"));
     let sync = config.election_timeout * 3;
-    lab.start(own, config).expect("a valid configuration");
+    lab.start(own, config.into()).expect("a valid configuration");
     lab.delay_disk(own, sync);
     lab.run(Duration::from_secs(3));
     let status = lab.node(own).expect("it runs").status();

@@ -3,8 +3,8 @@
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 use quorate_raft::{
-    Durable, Effect, Entries, Entry, Image, Index, Lab, LogId, Payload, Record, RecordError, RecoverError,
-    Snapshot, Stepper, Term, Time,
+    Chunk, Durable, Effect, Entries, Entry, Image, Index, Lab, LogId, Payload, Record, RecordError,
+    RecoverError, Snapshot, Stepper, Term, Time,
     node::{Builder, Command, Event, RaftNode},
 };
 
@@ -20,7 +20,7 @@ fn image(snapshot: Option<LogId>) -> Image {
         term: Term(3),
         base: id(2, 5),
         entries: vec![Entry { term: Term(2), payload: Payload::Noop }; 5].into(),
-        snapshot: snapshot.map(|last| Snapshot::new(last, vec!["state".into()])),
+        snapshot: snapshot.map(|last| Snapshot::new(last, vec![Chunk::from_stored("state".into())])),
         ..Image::default()
     }
 }
@@ -117,7 +117,7 @@ fn a_second_vote_in_a_term_and_an_entry_at_index_0_are_rejected() {
 
 #[test]
 fn a_snapshot_that_does_not_follow_from_the_earlier_records_is_rejected() {
-    let chunk = |last, part| Record::Part { last, part, bytes: "chunk".into() };
+    let chunk = |last, part| Record::Part { last, part, bytes: Chunk::from_stored("chunk".into()) };
     let snapshot = |last, parts, base| Record::Snapshot { last, parts, base, keep: true };
     let out_of_order = |part| Err(RecordError::PartOutOfOrder { part, before: 1 });
     let unfit = |last: LogId| Err(RecordError::Unfit { last: last.index });
@@ -140,7 +140,8 @@ fn a_snapshot_that_does_not_follow_from_the_earlier_records_is_rejected() {
 #[test]
 fn only_a_higher_term_discards_an_incomplete_snapshot() {
     for (term, is_kept) in [(Term(3), true), (Term(4), false)] {
-        let mut image = Image { partial: Some((id(2, 20), vec!["chunk".into()])), ..image(None) };
+        let mut image =
+            Image { partial: Some((id(2, 20), vec![Chunk::from_stored("chunk".into())])), ..image(None) };
         RaftNode::absorb(&mut image, Record::Vote { term, vote: Some(B) }).unwrap();
         assert_eq!(image.partial.is_some(), is_kept, "a vote in term {term}");
     }

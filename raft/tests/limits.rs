@@ -2,11 +2,11 @@
 
 use core::time::Duration;
 
-use quorate_machine::{Lab, Machine, NodeId, Outbox, Tag};
+use quorate_machine::{Effect, Input, Lab, Machine, NodeId, Outbox, Tag};
 use quorate_quorum::Voters;
 use quorate_raft::{
-    Body, Bytes, Command, Config, ConfigError, Entry, Event, Image, Index, LogId, Members, Message, Payload,
-    Raft, Refusal, Role, Snapshot, Term, Time,
+    Body, Builder, Bytes, Change, Chunk, Command, Config, ConfigError, Entry, Event, Image, Index, LogId,
+    Members, Message, Payload, RaftNode, Refusal, Rejected, Role, Snapshot, Term, Time,
 };
 
 const IDS: [NodeId; 3] = [NodeId(1), NodeId(2), NodeId(3)];
@@ -17,37 +17,38 @@ fn config(ids: &[NodeId], id: NodeId) -> Config {
 }
 
 /// A cluster that has elected its leader.
-fn cluster(ids: &[NodeId], adjust: impl Fn(&mut Config)) -> Lab<Raft> {
+fn cluster(ids: &[NodeId], adjust: impl Fn(&mut Config)) -> Lab<RaftNode> {
     let mut lab = Lab::new();
     for id in ids {
         let mut config = config(ids, *id);
         adjust(&mut config);
-        lab.start(*id, config).expect("a valid configuration");
+        lab.start(*id, config.into()).expect("a valid configuration");
     }
     lab.run(Duration::from_secs(2));
     lab
 }
 
-fn delivered(lab: &Lab<Raft>, id: NodeId) -> Index {
+fn delivered(lab: &Lab<RaftNode>, id: NodeId) -> Index {
     lab.node(id).map_or(Index::ZERO, |node| node.status().delivered)
 }
 
 /// Runs until this command has its outcome, and the node has handled it.
-fn outcome(lab: &mut Lab<Raft>, tag: Tag) -> Option<Event> {
+fn outcome(lab: &mut Lab<RaftNode>, tag: Tag) -> Option<Event> {
     let mut events = core::iter::from_fn(|| lab.next_event(Duration::from_secs(5))).map(|(_, event)| event);
     let outcome = events.find(|event| event.tag() == Some(tag));
     lab.run(Duration::from_millis(100));
     outcome
 }
 
-fn propose(lab: &mut Lab<Raft>, bytes: usize) -> Option<Event> {
+fn propose(lab: &mut Lab<RaftNode>, bytes: usize) -> Option<Event> {
     let tag = lab.submit(IDS[0], Command::Propose(vec![0; bytes].into()));
     outcome(lab, tag)
 }
 
 /// Submits a snapshot with this many chunks of ten bytes.
-fn compact(lab: &mut Lab<Raft>, id: NodeId, parts: usize) -> Option<Event> {
-    let command = Command::Compact { upto: delivered(lab, id), parts: vec!["ten bytes.".into(); parts] };
+fn compact(lab: &mut Lab<RaftNode>, id: NodeId, parts: usize) -> Option<Event> {
+    let command =
+        Command::CompactChunks { upto: delivered(lab, id), chunks: vec!["ten bytes.".into(); parts] };
     let tag = lab.submit(id, command);
     outcome(lab, tag)
 }
@@ -57,7 +58,7 @@ const MESSAGE_BYTES_MAX: usize = 1_000;
 const OUTSTANDING_MAX: usize = 4;
 
 /// A follower with these limits.
-fn small_node() -> Raft {
+fn small_node() -> RaftNode {
     let config = Config {
         proposal_bytes_max: PAYLOAD_BYTES_MAX,
         snapshot_part_bytes_max: PAYLOAD_BYTES_MAX,
@@ -65,7 +66,20 @@ fn small_node() -> Raft {
         outstanding_max: OUTSTANDING_MAX,
         ..config(&IDS, IDS[0])
     };
-    Raft::recover_member(config, Image::default(), 1, Time::ZERO).expect("a valid configuration")
+    Builder::from(config).start(Image::default(), 1, Time::ZERO).expect("a valid configuration")
+}
+
+/// Whether the node takes this command without rejecting it immediately.
+fn accepts(node: &mut RaftNode, command: Command) -> bool {
+    let mut out = Outbox::new();
+    node.step(Time::ZERO, Input::Submit { tag: Tag(1), command }, &mut out);
+    !out.drain().any(|effect| matches!(effect, Effect::Emit(Event::Rejected { .. })))
+}
+
+/// The nodes that have asked for a snapshot in the events that are left.
+fn snapshot_requests(lab: &mut Lab<RaftNode>) -> Vec<NodeId> {
+    let events = lab.take_events().into_iter();
+    events.filter(|(_, event)| matches!(event, Event::SnapshotNeeded { .. })).map(|(id, _)| id).collect()
 }
 
 #[track_caller]
@@ -84,12 +98,18 @@ fn the_heartbeat_interval_is_at_most_half_of_the_election_timeout() {
 
 #[test]
 fn addresses_and_memberships_are_accepted_up_to_their_limits() {
-    let with_address = |bytes| small_node().members().clone().add(IDS[0], vec![0; bytes]);
-    assert_limit("an address", Members::ADDRESS_BYTES_MAX, |bytes| with_address(bytes).is_ok());
+    let with_address = |bytes| {
+        Command::ChangeMembership(vec![Change::AddVoter { id: IDS[0], address: vec![0; bytes].into() }])
+    };
+    assert_limit("an address", Members::ADDRESS_BYTES_MAX, |bytes| {
+        let builder = Builder::from(config(&IDS, IDS[0]));
+        let mut node = builder.start(Image::default(), 1, Time::ZERO).expect("a valid configuration");
+        accepts(&mut node, with_address(bytes))
+    });
 
     let overhead = 24 + 10 * IDS.len(); // as `Builder::max_message_bytes` documents it
     assert_limit("a membership", PAYLOAD_BYTES_MAX - overhead, |bytes| {
-        small_node().change(Time::ZERO, Tag(1), with_address(bytes).expect("a short address")).is_ok()
+        accepts(&mut small_node(), with_address(bytes))
     });
 }
 
@@ -97,7 +117,7 @@ fn addresses_and_memberships_are_accepted_up_to_their_limits() {
 fn proposals_are_accepted_up_to_their_limits() {
     assert_limit("outstanding proposals", OUTSTANDING_MAX, |count| {
         let mut node = small_node();
-        (0..count as u64).all(|tag| node.propose(Time::ZERO, Tag(tag), "x".into()).is_ok())
+        (0..count).all(|_| accepts(&mut node, Command::Propose("x".into())))
     });
 
     // Each payload of a list counts with its overhead as a forwarded payload and as an entry.
@@ -108,7 +128,7 @@ fn proposals_are_accepted_up_to_their_limits() {
     assert_limit("a list", MESSAGE_BYTES_MAX - overhead, |bytes| {
         let mut payloads = empty.clone();
         payloads[0] = vec![0; bytes].into();
-        small_node().propose_all(Time::ZERO, Tag(1), payloads).is_ok()
+        accepts(&mut small_node(), Command::ProposeAll(payloads))
     });
 }
 
@@ -116,7 +136,8 @@ fn proposals_are_accepted_up_to_their_limits() {
 fn chunks_are_accepted_up_to_their_limits() {
     assert_limit("a node's own chunk", PAYLOAD_BYTES_MAX, |bytes| {
         let mut lab = cluster(&IDS[..1], |config| config.snapshot_part_bytes_max = PAYLOAD_BYTES_MAX);
-        let tag = lab.submit(IDS[0], Command::Compact { upto: Index(1), parts: vec![vec![0; bytes].into()] });
+        let tag = lab
+            .submit(IDS[0], Command::CompactChunks { upto: Index(1), chunks: vec![vec![0; bytes].into()] });
         matches!(outcome(&mut lab, tag), Some(Event::Compacted { .. }))
     });
 
@@ -141,7 +162,10 @@ fn a_proposal_that_never_fits_is_too_large() {
     let mut lab = cluster(&IDS[..1], |config| config.log_bytes_max = 1_000);
     let refused = propose(&mut lab, 1_001);
     let refusal = Refusal::TooLarge { bytes: 1_043, max: 1_000 };
-    assert!(matches!(refused, Some(Event::Refused { refusal: of, .. }) if of == refusal), "{refused:?}");
+    assert!(
+        matches!(refused, Some(Event::Rejected { error: Rejected { reason: of, .. }, .. }) if of == refusal),
+        "{refused:?}"
+    );
     assert!(!lab.node(IDS[0]).expect("it runs").needs_snapshot());
 }
 
@@ -155,13 +179,16 @@ fn a_list_of_four_gibibytes_is_too_large() {
     let mut lab = cluster(&IDS[..1], |_| {});
     let tag = lab.submit(IDS[0], Command::ProposeAll(four_gibibytes()));
     let refused = outcome(&mut lab, tag);
-    let is_too_large = matches!(refused, Some(Event::Refused { refusal: Refusal::TooLarge { .. }, .. }));
+    let is_too_large = matches!(
+        refused,
+        Some(Event::Rejected { error: Rejected { reason: Refusal::TooLarge { .. }, .. }, .. })
+    );
     assert!(is_too_large, "the list was not rejected for its size");
 }
 
 #[test]
 fn the_size_of_a_snapshot_does_not_wrap_around() {
-    let snapshot = Snapshot::new(LogId::ZERO, four_gibibytes());
+    let snapshot = Snapshot::new(LogId::ZERO, four_gibibytes().into_iter().map(Chunk::from_stored).collect());
     assert!(snapshot.bytes() >= u32::MAX as usize, "{snapshot:?}");
 }
 
@@ -178,18 +205,23 @@ fn the_log_limit_has_a_minimum() {
     assert_eq!(with(42), Ok(()));
 }
 
-/// The application compacts its log only when `should_compact` says so: the log never gets full, and about as
+/// The application compacts its log only on request: the log never gets full, and about as
 /// much is written for snapshots as for the log.
 #[test]
 fn a_log_that_is_compacted_on_request_rejects_no_proposal() {
     let mut lab = cluster(&IDS, |config| config.log_bytes_max = 20_000);
     let mut snapshots = 0;
     for _ in 0..1_000 {
-        let outcome = propose(&mut lab, 100);
-        assert!(matches!(outcome, Some(Event::Proposed { .. })), "{outcome:?}");
-        for id in IDS {
-            if lab.node(id).is_some_and(Raft::should_compact) {
-                assert!(matches!(compact(&mut lab, id, 400), Some(Event::Compacted { .. })));
+        let tag = lab.submit(IDS[0], Command::Propose(vec![0; 100].into()));
+        lab.run(Duration::from_millis(100));
+        let events = lab.take_events();
+        assert!(
+            events.iter().any(|(_, event)| matches!(event, Event::Proposed { tag: of, .. } if *of == tag))
+        );
+
+        for (id, event) in events {
+            if let Event::SnapshotNeeded { upto } = event {
+                lab.submit(id, Command::Compact { upto, state: vec![0; 4_000].into() });
                 snapshots += 1;
             }
         }
@@ -203,8 +235,11 @@ fn a_log_that_is_compacted_on_request_rejects_no_proposal() {
 pub(crate) fn a_full_log_has_capacity_after_its_snapshot() {
     let mut lab = cluster(&IDS[..1], |config| config.log_bytes_max = 1_000);
     assert!(matches!(propose(&mut lab, 300), Some(Event::Proposed { .. })));
-    assert!(matches!(propose(&mut lab, 800), Some(Event::Refused { refusal: Refusal::Busy, .. })));
-    assert!(lab.node(IDS[0]).is_some_and(Raft::needs_snapshot));
+    assert!(matches!(
+        propose(&mut lab, 800),
+        Some(Event::Rejected { error: Rejected { reason: Refusal::Busy, .. }, .. })
+    ));
+    assert!(lab.node(IDS[0]).is_some_and(RaftNode::needs_snapshot));
 
     compact(&mut lab, IDS[0], 1);
     assert!(matches!(propose(&mut lab, 1), Some(Event::Proposed { .. })));
@@ -217,17 +252,19 @@ pub(crate) fn a_short_log_takes_long_appends() {
     let leads = |id: &NodeId| lab.node(*id).is_some_and(|node| node.role() == Role::Leader);
     let short = if leads(&IDS[2]) { IDS[1] } else { IDS[2] };
     lab.crash(short);
-    lab.start(short, Config { log_bytes_max: 1_000, ..config(&IDS, short) }).expect("a valid configuration");
+    lab.start(short, Config { log_bytes_max: 1_000, ..config(&IDS, short) }.into())
+        .expect("a valid configuration");
     let proposed = propose(&mut lab, 5_000);
     assert!(matches!(proposed, Some(Event::Proposed { .. })));
     assert_eq!(delivered(&lab, short), delivered(&lab, IDS[0]));
 }
 
 /// The third node starts when the others have compacted their logs into a snapshot of a hundred chunks.
-fn late_node(snapshot_part_bytes_max: usize, snapshot_parts_max: u32) -> Raft {
+fn late_node(snapshot_part_bytes_max: usize, snapshot_parts_max: u32) -> RaftNode {
     let mut lab = Lab::new();
     for id in [IDS[0], IDS[1]] {
-        lab.start(id, Config { log_keep_entries: 0, ..config(&IDS, id) }).expect("a valid configuration");
+        lab.start(id, Config { log_keep_entries: 0, ..config(&IDS, id) }.into())
+            .expect("a valid configuration");
     }
     lab.run(Duration::from_secs(2));
     for id in [IDS[0], IDS[1]] {
@@ -235,7 +272,7 @@ fn late_node(snapshot_part_bytes_max: usize, snapshot_parts_max: u32) -> Raft {
     }
 
     let config = Config { snapshot_part_bytes_max, snapshot_parts_max, ..config(&IDS, IDS[2]) };
-    lab.start(IDS[2], config).expect("a valid configuration");
+    lab.start(IDS[2], config.into()).expect("a valid configuration");
     lab.run(Duration::from_secs(2));
     lab.node(IDS[2]).expect("it runs").clone()
 }
@@ -256,15 +293,15 @@ pub(crate) fn chunks_may_have_another_length() {
     }
 }
 
-fn with_log_limit(id: NodeId, log_bytes_max: usize) -> Config {
-    Config { log_bytes_max, batch_entries_max: 4, ..config(&IDS, id) }
+fn with_log_limit(id: NodeId, log_bytes_max: usize) -> Builder {
+    Config { log_bytes_max, batch_entries_max: 4, ..config(&IDS, id) }.into()
 }
 
 /// A leader commits `committed_kb`, and appends another 100 kB without a quorum. Then one follower restarts
 /// with a limit of 10 kB. Returns the cluster and that follower.
-fn follower_behind_a_long_tail(committed_kb: usize) -> (Lab<Raft>, NodeId) {
+fn follower_behind_a_long_tail(committed_kb: usize) -> (Lab<RaftNode>, NodeId) {
     let mut lab = cluster(&IDS, |config| config.batch_entries_max = 4);
-    let leader = lab.node(IDS[0]).and_then(Raft::leader).expect("a leader");
+    let leader = lab.node(IDS[0]).and_then(RaftNode::leader).expect("a leader");
     for _ in 0..committed_kb {
         lab.submit(leader, Command::Propose(vec![7; 1_000].into()));
     }
@@ -294,7 +331,7 @@ pub(crate) fn a_new_leader_commits_a_tail_that_exceeds_its_followers_limit() {
 fn a_follower_compacts_its_committed_entries_before_it_accepts_a_long_tail() {
     let (mut lab, follower) = follower_behind_a_long_tail(10);
     assert!(delivered(&lab, follower) < Index(20), "{} is delivered", delivered(&lab, follower));
-    assert!(lab.node(follower).is_some_and(Raft::should_compact));
+    assert!(snapshot_requests(&mut lab).contains(&follower));
 
     compact(&mut lab, follower, 1);
     lab.run(Duration::from_secs(3));
@@ -305,7 +342,7 @@ fn a_follower_compacts_its_committed_entries_before_it_accepts_a_long_tail() {
 #[test]
 pub(crate) fn committed_entries_of_an_earlier_term_do_not_exceed_a_followers_limit() {
     let mut lab = cluster(&IDS, |config| config.batch_entries_max = 4);
-    let leader = lab.node(IDS[0]).and_then(Raft::leader).expect("a leader");
+    let leader = lab.node(IDS[0]).and_then(RaftNode::leader).expect("a leader");
     let short = if leader == IDS[0] { IDS[1] } else { IDS[0] };
     lab.crash(short);
     for _ in 0..100 {
@@ -321,14 +358,14 @@ pub(crate) fn committed_entries_of_an_earlier_term_do_not_exceed_a_followers_lim
     lab.run(Duration::from_secs(3));
     let follower = lab.node(short).expect("it runs");
     assert!((10..25).contains(&follower.entries().count()), "{:?}", follower.status());
-    assert!(follower.should_compact());
+    assert!(snapshot_requests(&mut lab).contains(&short));
 }
 
 /// The leader can commit what the follower has, so the follower can wait for that.
 #[test]
 pub(crate) fn uncommitted_entries_of_the_current_term_do_not_exceed_a_followers_limit() {
     let mut lab = cluster(&IDS, |config| config.batch_entries_max = 4);
-    let leader = lab.node(IDS[0]).and_then(Raft::leader).expect("a leader");
+    let leader = lab.node(IDS[0]).and_then(RaftNode::leader).expect("a leader");
     let short = if leader == IDS[0] { IDS[1] } else { IDS[0] };
     lab.crash(short);
     lab.start(short, with_log_limit(short, 10_000)).expect("a valid configuration");
@@ -344,14 +381,14 @@ pub(crate) fn uncommitted_entries_of_the_current_term_do_not_exceed_a_followers_
     assert!((10..25).contains(&entries), "{entries} entries");
 }
 
-fn with_a_small_log(id: NodeId) -> Config {
-    Config { log_bytes_max: 2 << 20, ..config(&IDS, id) }
+fn with_a_small_log(id: NodeId) -> Builder {
+    Config { log_bytes_max: 2 << 20, ..config(&IDS, id) }.into()
 }
 
 /// A cluster whose leader has just got a burst that exceeds the log of its first follower. Returns it with the followers.
-fn burst_beyond_a_followers_log() -> (Lab<Raft>, Vec<NodeId>) {
+fn burst_beyond_a_followers_log() -> (Lab<RaftNode>, Vec<NodeId>) {
     let mut lab = cluster(&IDS, |_| {});
-    let leader = lab.node(IDS[0]).and_then(Raft::leader).expect("an elected leader");
+    let leader = lab.node(IDS[0]).and_then(RaftNode::leader).expect("an elected leader");
     let followers: Vec<NodeId> = IDS.into_iter().filter(|id| *id != leader).collect();
     lab.start(followers[0], with_a_small_log(followers[0])).expect("a valid disk");
     lab.run(Duration::from_secs(1));
@@ -366,10 +403,10 @@ fn burst_beyond_a_followers_log() -> (Lab<Raft>, Vec<NodeId>) {
 pub(crate) fn a_full_follower_commits_only_the_entries_that_it_has() {
     let (mut lab, followers) = burst_beyond_a_followers_log();
     lab.run(Duration::from_secs(2));
-    assert_eq!(delivered(&lab, followers[1]), Index(61));
+    assert_eq!(delivered(&lab, followers[1]), Index(62));
 
     let status = lab.node(followers[0]).expect("it runs").status();
-    assert!(status.last.index < Index(61), "its log is not full");
+    assert!(status.last.index < Index(62), "its log is not full");
     assert_eq!(status.committed, status.last.index);
 }
 
@@ -390,7 +427,10 @@ pub(crate) fn a_follower_that_restarts_with_a_full_log_catches_up() {
         }
 
         if has_restarted {
-            lab.submit(small, Command::Compact { upto: delivered(&lab, small), parts: vec!["state".into()] });
+            lab.submit(
+                small,
+                Command::CompactChunks { upto: delivered(&lab, small), chunks: vec!["state".into()] },
+            );
         } else {
             has_restarted = true;
             lab.start(small, with_a_small_log(small)).expect("a valid disk");
@@ -398,5 +438,5 @@ pub(crate) fn a_follower_that_restarts_with_a_full_log_catches_up() {
     }
 
     assert!(has_restarted);
-    assert_eq!(delivered(&lab, small), Index(61));
+    assert_eq!(delivered(&lab, small), Index(62));
 }

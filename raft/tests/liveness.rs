@@ -4,9 +4,8 @@
 use std::{cell::Cell, rc::Rc, time::Duration};
 
 use quorate_raft::{
-    Body, Config, Durable, Entry, Lab, Message, NodeId, Payload, Raft, Refusal, Role, Status, Stepper, Tag,
-    Voters,
-    node::{Builder, Change, Command, Event, RaftNode},
+    Body, Builder, Change, Command, Durable, Entry, Event, Lab, Message, NodeId, Payload, RaftNode, Refusal,
+    Role, Status, Stepper,
 };
 
 use crate::node::{A, B, C, D, MILLI, SECOND, add, builder, cluster, node, outcome, rejection, wait_for};
@@ -329,34 +328,7 @@ pub(crate) fn a_learner_is_added_after_the_first_leader_has_died() {
     assert!(matches!(outcome(&mut lab, leader, change(add_learner(D))), Event::Proposed { .. }));
 }
 
-/// The nodes do not wait for each other's reports, so the first membership entry does not say what `C`
-/// supports.
-#[test]
-pub(crate) fn the_log_records_support_that_is_reported_later() {
-    let start = |lab: &mut Lab<Raft>, id| {
-        lab.start_with(id, |image, seed, now| {
-            let config = Config::new(id, Voters::majority([A, B, C]).unwrap());
-            let mut raft = Raft::recover_member(config, image, seed, now)?;
-            raft.all_follow_changes();
-            Ok(raft)
-        })
-        .unwrap();
-        lab.run(2 * SECOND);
-    };
-    let mut lab = Lab::new();
-    for id in [A, B, C] {
-        start(&mut lab, id);
-    }
-    let leader = |lab: &Lab<Raft>| lab.node(C).unwrap().status().leader.unwrap();
-    let first = leader(&lab);
-    lab.crash(first);
-    lab.run(2 * SECOND);
-    let mut next = lab.node(leader(&lab)).unwrap().clone();
-    let members = next.members().clone().add_learner(D, "d").unwrap();
-    assert!(next.change(lab.now(), Tag(1), members).is_ok());
-}
-
-/// `C` has never run, so the log does not say what the members support.
+/// `C` has never run.
 #[test]
 pub(crate) fn a_restarted_follower_forwards_its_first_change() {
     let mut lab = Lab::new();
@@ -370,12 +342,42 @@ pub(crate) fn a_restarted_follower_forwards_its_first_change() {
     assert!(matches!(outcome(&mut lab, B, change(Change::Remove { id: C })), Event::Proposed { .. }));
 }
 
-/// The change waits for the leader's first message, and so cannot wait for a response of the leader.
+/// The change waits for the leader's first message.
 #[test]
 pub(crate) fn a_follower_forwards_a_change_right_after_its_restart() {
     let mut lab = cluster(|builder| builder);
     lab.start(B, builder(B)).unwrap();
     assert!(matches!(outcome(&mut lab, B, change(add_learner(D))), Event::Proposed { .. }));
+}
+
+#[test]
+fn a_voter_that_has_never_run_blocks_no_change() {
+    let mut lab = Lab::new();
+    for id in [A, B] {
+        lab.start(id, builder(id)).unwrap();
+    }
+    lab.submit(A, Command::Campaign);
+    lab.run(SECOND);
+
+    assert!(matches!(outcome(&mut lab, B, change(add_learner(D))), Event::Proposed { .. }));
+    assert!(node(&lab, A).members().learners().contains(&D));
+}
+
+#[test]
+pub(crate) fn a_restart_corrects_an_address_that_has_never_worked() {
+    let mut lab = Lab::<RaftNode>::new();
+    for address in ["typo", "c"] {
+        for id in [A, B] {
+            lab.start(id, Builder::new(id, [(A, "a"), (B, "b"), (C, address)]).unwrap()).unwrap();
+        }
+        lab.run(2 * SECOND);
+        assert!(matches!(outcome(&mut lab, A, write()), Event::Proposed { .. }));
+        assert_eq!(node(&lab, A).address(C).unwrap(), address);
+    }
+
+    lab.start(C, Builder::new(C, [(A, "a"), (B, "b"), (C, "c")]).unwrap()).unwrap();
+    lab.run(2 * SECOND);
+    assert!(node(&lab, C).members().at().0 > 0, "the members are recorded once all have responded");
 }
 
 /// Nodes that start in the same instant split every vote if their timeouts are equal.

@@ -1,4 +1,4 @@
-//! The commands and events that `RaftNode` adds to those of `Raft`.
+//! The commands and events for snapshots, membership changes and leadership transfers.
 #![allow(clippy::panic, clippy::unwrap_used, reason = "a test fails by panicking")]
 
 use std::{cell::Cell, rc::Rc, time::Duration};
@@ -303,7 +303,7 @@ fn progress_names_a_member_that_never_answered() {
     let progress = node(&lab, A).progress().map(|peer| (peer.id, peer.matched, peer.last_contact.is_some()));
     assert!(progress.eq([(B, last, true), (C, last, true), (D, Index::ZERO, false)]));
     assert_eq!(node(&lab, B).progress().count(), 0);
-    assert_eq!(node(&lab, A).copied_by(D), None);
+    assert!(node(&lab, A).progress().map(|peer| peer.is_responsive).eq([true, true, false]));
 }
 
 #[test]

@@ -4,10 +4,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use quorate_machine::{Lab, NodeId, Tag};
-use quorate_raft::{
-    Body, Config, Message, Raft, Role, Voters,
-    node::{Command, Event, RaftNode},
-};
+use quorate_raft::{Body, Command, Config, Event, Message, RaftNode, Role, Voters};
 use quorate_sim::depth;
 use quorate_sim::overload::{
     Call, Clients, Cluster, Ended, IDS, Scenario, Snapshots, Workload, mean_latency_with_loss,
@@ -104,10 +101,10 @@ pub(crate) fn an_overloaded_follower_forwards_only_proposals_that_can_succeed() 
 
 #[test]
 pub(crate) fn a_follower_forwards_its_queue_after_all_batches_were_rejected() {
-    let mut lab = Lab::<Raft>::new();
+    let mut lab = Lab::<RaftNode>::new();
     for id in IDS {
         let voters = Voters::majority(IDS).expect("three voters");
-        lab.start(id, Config::new(id, voters)).expect("the defaults are valid");
+        lab.start(id, Config::new(id, voters).into()).expect("the defaults are valid");
     }
     lab.run(2 * SECOND);
 
@@ -116,12 +113,12 @@ pub(crate) fn a_follower_forwards_its_queue_after_all_batches_were_rejected() {
     let follower = NodeId((leader.0 + 1) % 3);
     let payload = Bytes::from(vec![7; 600_000]);
     for _ in 0..100 {
-        lab.submit(follower, quorate_raft::Command::Propose(payload.clone()));
+        lab.submit(follower, Command::Propose(payload.clone()));
     }
     lab.run(SECOND);
 
     let events = lab.take_events();
-    let rejections = events.iter().filter(|(_, event)| matches!(event, quorate_raft::Event::Refused { .. }));
+    let rejections = events.iter().filter(|(_, event)| matches!(event, Event::Rejected { .. }));
     assert_eq!(rejections.count(), 100);
 }
 

@@ -5,7 +5,7 @@ use std::rc::Rc;
 
 use quorate_machine::{Lab, NodeId, Rng};
 use quorate_quorum::Voters;
-use quorate_raft::{Body, Command, Config, Index, Raft, Role};
+use quorate_raft::{Body, Command, Config, Index, RaftNode, Role};
 
 const IDS: [NodeId; 3] = [NodeId(1), NodeId(2), NodeId(3)];
 const CHUNKS: u32 = 200;
@@ -17,9 +17,9 @@ fn config(id: NodeId) -> Config {
 
 #[test]
 pub(crate) fn an_overtaken_commit_is_not_forgotten() {
-    let mut lab: Lab<Raft> = Lab::new();
+    let mut lab: Lab<RaftNode> = Lab::new();
     for id in IDS {
-        lab.start(id, config(id)).expect("a valid configuration");
+        lab.start(id, config(id).into()).expect("a valid configuration");
     }
     lab.run(Duration::from_secs(2));
     let leads = |id: &NodeId| lab.node(*id).is_some_and(|node| node.status().role == Role::Leader);
@@ -40,15 +40,15 @@ pub(crate) fn an_overtaken_commit_is_not_forgotten() {
 
 #[test]
 pub(crate) fn overtaken_chunks_are_sent_about_once() {
-    let mut lab: Lab<Raft> = Lab::new();
+    let mut lab: Lab<RaftNode> = Lab::new();
     for id in [IDS[0], IDS[1]] {
-        lab.start(id, config(id)).expect("a valid configuration");
+        lab.start(id, config(id).into()).expect("a valid configuration");
     }
     lab.submit(IDS[0], Command::Propose("hello".into()));
     lab.run(Duration::from_secs(2));
     for id in [IDS[0], IDS[1]] {
         let upto = lab.node(id).map_or(Index::ZERO, |node| node.status().delivered);
-        lab.submit(id, Command::Compact { upto, parts: vec!["part".into(); CHUNKS as usize] });
+        lab.submit(id, Command::CompactChunks { upto, chunks: vec!["part".into(); CHUNKS as usize] });
     }
     lab.run(Duration::from_secs(1));
 
@@ -60,7 +60,7 @@ pub(crate) fn overtaken_chunks_are_sent_about_once() {
         count.get() > 10 * CHUNKS // stops a leader that retransmits too much
     });
     lab.delay(move |_, _, _| Duration::from_micros(1_000 + rng.below(100)));
-    lab.start(IDS[2], config(IDS[2])).expect("a valid configuration");
+    lab.start(IDS[2], config(IDS[2]).into()).expect("a valid configuration");
     lab.run(Duration::from_secs(1));
     assert!(lab.node(IDS[2]).is_some_and(|node| node.status().delivered > Index::ZERO));
     assert!(sent.get() < 2 * CHUNKS);

@@ -2,7 +2,9 @@
 
 use std::time::Duration;
 
-use quorate_raft::{Config, Durable, Image, Index, NodeId, Raft, Tag, Term, Time, Voters};
+use quorate_raft::{Command, Config, Index, NodeId, Term, Voters};
+
+use crate::node::{A, cluster, rejection};
 
 #[test]
 fn a_file_needs_only_the_settings_that_differ() {
@@ -25,8 +27,7 @@ fn terms_and_indices_parse_as_they_are_displayed() {
 
 #[test]
 fn a_size_error_names_the_setting_to_raise() {
-    let config = Config::new(NodeId(1), Voters::majority([NodeId(1)]).unwrap());
-    let mut raft = Raft::recover(config, Image::default(), 0, Time::ZERO).unwrap();
-    let (_, refusal) = raft.propose(Time::ZERO, Tag(1), vec![0; 2 << 20].into()).unwrap_err();
+    let mut lab = cluster(|builder| builder);
+    let refusal = rejection(&mut lab, A, &Command::Propose(vec![0; 2 << 20].into()));
     assert!(refusal.to_string().contains("proposal_bytes_max for a proposal"), "{refusal}");
 }

@@ -49,7 +49,7 @@ mod paper {
 use std::{env, fs};
 
 use quorate_raft::{
-    Raft,
+    RaftNode,
     mutants::{self, plant},
 };
 use quorate_sim::{Plan, explore::explore, hunt::Seeded, laws, run, shrink};
@@ -90,7 +90,7 @@ const SIMULATIONS: &[hunt::Simulation] = &[
         |mutant| Seeded::in_plans(mutant, members::Cluster),
     ),
     ("endurance", 60, endurance::plan, |mutant| {
-        Seeded::in_plans(mutant, endurance::Cluster::<Raft>::default())
+        Seeded::in_plans(mutant, endurance::Cluster::<RaftNode>::default())
     }),
     // Property tests have their own seeds, and ignore the fault schedules.
     ("deterministic", 0, plans::plan, |mutant| {

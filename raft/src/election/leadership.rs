@@ -8,7 +8,7 @@ use quorate_machine::{NodeId, Time};
 use crate::id::Term;
 
 /// What a node knows about the leader.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug)]
 pub(crate) struct Leadership {
     /// The leader of the current term. It is this node exactly if that has the role of the leader, and `None`
     /// on a candidate or pre-candidate.
@@ -18,9 +18,8 @@ pub(crate) struct Leadership {
     contact_at: Option<Time>,
     /// When bytes of an incomplete message last counted as contact with a leader.
     partial_contact_at: Time,
-    /// Whether leaders have leases.
-    uses_leases: bool,
-    /// With leases, the end of the quiet period after this start, in which the node does not vote.
+    /// With leases, the end of the quiet period after this start, in which the node does not vote: an earlier
+    /// incarnation may have promised that.
     quiet_until: Time,
     /// The last leader that has reported that it has stepped down. It never leads again in that term.
     stepped_down: Option<Tenure>,
@@ -34,6 +33,16 @@ pub(crate) struct Tenure {
 }
 
 impl Leadership {
+    pub(crate) const fn new(quiet_until: Time) -> Self {
+        Self {
+            leader: None,
+            contact_at: None,
+            partial_contact_at: Time::ZERO,
+            quiet_until,
+            stepped_down: None,
+        }
+    }
+
     pub(crate) const fn leader(&self) -> Option<NodeId> {
         self.leader
     }
@@ -75,15 +84,6 @@ impl Leadership {
 
     pub(crate) const fn stepped_down(&self) -> Option<Tenure> {
         self.stepped_down
-    }
-
-    pub(crate) const fn enable_leases(&mut self, quiet_until: Time) {
-        self.uses_leases = true;
-        self.quiet_until = quiet_until;
-    }
-
-    pub(crate) const fn uses_leases(&self) -> bool {
-        self.uses_leases
     }
 
     pub(crate) const fn quiet_until(&self) -> Time {

@@ -8,7 +8,7 @@ use quorate_machine::{Aside, Time};
 use crate::{
     id::LogId,
     shared::{repair::Repair, retention::Position},
-    storage::snapshot::Snapshot,
+    snapshot::Snapshot,
 };
 
 /// A snapshot that is being sent to one follower. If the leader takes a newer one meanwhile, this transfer
@@ -94,8 +94,7 @@ impl SnapshotTransfer {
 
         self.received = self.reported;
         let missing = self.received.min(self.parts().saturating_sub(1));
-        self.lost =
-            self.repair.on_missing_chunk(now, missing..self.next, self.snapshot.raw_parts(), heartbeat);
+        self.lost = self.repair.on_missing_chunk(now, missing..self.next, &self.snapshot.parts, heartbeat);
     }
 
     /// Whether a chunk was sent in or after `round`, the latest one to which the follower has responded.
@@ -133,7 +132,7 @@ impl SnapshotTransfer {
             self.lost.start += 1;
         }
 
-        let bytes = self.snapshot.raw_parts().get(part as usize)?.clone();
+        let bytes = self.snapshot.parts.get(part as usize)?.clone();
         self.next = self.next.max(part + 1);
         self.sent_in = Some(round);
         Some((part, bytes))

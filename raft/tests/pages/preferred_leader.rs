@@ -35,6 +35,6 @@ fn the_leadership_moves_to_the_preferred_node() -> Result<(), Box<dyn std::error
             }
         }
     }
-    assert_eq!(lab.node(NodeId(1)).and_then(|node| node.leader()), Some(NodeId(3)));
+    assert_eq!(lab.node(NodeId(1)).and_then(RaftNode::leader), Some(NodeId(3)));
     Ok(())
 }

@@ -1,6 +1,6 @@
 //! The code of "Your own tables" in the advanced topics.
 
-use quorate_raft::node::{Bytes, Entry, Image, Index, LogId, NodeId, Record, Snapshot, Term};
+use quorate_raft::node::{Chunk, Entry, Image, Index, LogId, NodeId, Record, Snapshot, Term};
 
 #[derive(Default)]
 struct Tables {
@@ -9,9 +9,9 @@ struct Tables {
     committed: Index,
     base: LogId,
     entries: std::collections::BTreeMap<u64, Entry>,
-    snapshot: Option<(LogId, Vec<Bytes>)>,
+    snapshot: Option<(LogId, Vec<Chunk>)>,
     /// The chunks of the next snapshot. They may stay in memory: after a restart it begins again.
-    chunks: Vec<Bytes>,
+    chunks: Vec<Chunk>,
 }
 
 impl Tables {
@@ -26,7 +26,7 @@ impl Tables {
             }
             Record::Part { part, bytes, .. } => {
                 self.chunks.truncate(part as usize);
-                self.chunks.push(bytes); // all of them: the last one may be the membership
+                self.chunks.push(bytes);
             }
             Record::Snapshot { last, base, keep, .. } => {
                 self.snapshot = Some((last, std::mem::take(&mut self.chunks)));

@@ -115,15 +115,10 @@ pub(crate) fn a_gap_within_a_copy_gets_only_one_chunk() {
     assert_eq!(sent.each_ref().map(Cell::get), [1, 1, 2, 2, 2, 3, 2, 2]);
 }
 
-/// n3 has reported a gap, so its rejections have the mark. Leaders up to 0.1.4 discard their rounds.
+/// n3 has reported a gap, so it rejects with ranges.
 #[test]
-pub(crate) fn an_older_leader_resends_a_lost_first_chunk() {
+pub(crate) fn a_leader_resends_a_lost_first_chunk() {
     let mut lab = with_n3_behind();
-    lab.translate(|packet| match &mut packet.message.body {
-        Body::Rejected { round, .. } if *round >= 1 << 63 => *round = 0,
-        _ => {}
-    });
-
     let chunks = Cell::new(0);
     lab.lose(move |packet| {
         if chunk_of(packet).is_none() {
@@ -159,20 +154,7 @@ fn with_compaction_into_a_conflict() -> Lab {
     lab
 }
 
-/// The hint of a follower up to 0.1.5 names the conflicting entry itself.
-#[test]
-pub(crate) fn a_deposed_leader_of_an_older_release_gets_the_snapshot() {
-    let mut lab = with_compaction_into_a_conflict();
-    lab.translate(|packet| {
-        if let Body::Rejected { prev, hint, .. } = &mut packet.message.body {
-            hint.index = *prev;
-        }
-    });
-    lab.run_heartbeats(id(2), 10);
-    lab.assert_agreed();
-}
-
-/// A leader up to 0.1.5 sends its snapshot only if the hint is before the base of its log.
+/// A leader sends its snapshot only if the hint is before the base of its log.
 #[test]
 pub(crate) fn a_hint_precedes_the_conflicting_entry() {
     let mut lab = with_compaction_into_a_conflict();
@@ -219,8 +201,7 @@ pub(crate) fn a_dead_member_holds_no_obsolete_snapshot() {
     let memory: Arc<[u8]> = Arc::from(&b"obsolete"[..]);
     lab.propose_and_run(id(1), "one more");
     let upto = lab.status(id(1)).delivered;
-    let parts = vec![Bytes::from_owner(memory.clone())];
-    lab.submit(id(1), Command::Compact { upto, parts });
+    lab.submit(id(1), Command::Compact { upto, state: Bytes::from_owner(memory.clone()) });
     lab.run_heartbeats(id(1), 2);
     write_and_compact(&mut lab);
     assert_eq!(Arc::strong_count(&memory), 1);
@@ -325,7 +306,7 @@ pub(crate) fn a_replay_takes_one_snapshot() {
     while lab.status(id(1)).delivered < Index(100) {
         lab.wait(id(1), core::time::Duration::from_nanos(1));
         lab.feed(id(1), Input::Wake);
-        if lab.raft(id(1)).should_compact() {
+        if lab.wants_snapshot(id(1)) {
             snapshots += 1;
             lab.compact(id(1), &["the state"]);
         }
@@ -344,7 +325,8 @@ fn the_log_that_a_compaction_keeps_can_be_trimmed_or_limited() {
     lab.raft_mut(id(1)).trim_log(Index(2));
     assert_eq!(lab.status(id(1)).first, Index(3));
 
-    lab.raft_mut(id(1)).limit_retained_log(0);
+    let mut lab = Lab::with(&[&[], &[]], |config| config.catch_up_bytes_max = 0);
+    lab.elect(id(1));
     write_and_compact(&mut lab);
     assert!(is_compacted(&lab));
 }

@@ -3,12 +3,12 @@
 use quorate_machine::Tag;
 use quorate_quorum::Voters;
 use quorate_raft::{
-    Body, Command, Config, Durable, Event, Image, Index, Message, Raft, Refusal, Role, Snapshot, Time,
+    Body, Builder, Chunk, Command, Event, Image, Index, Message, Refusal, Rejected, Role, Snapshot, Time,
 };
 
-use crate::lab::{ELECTION, HEARTBEAT, Lab, Packet, carries_entries, id};
+use crate::lab::{ELECTION, HEARTBEAT, Lab, Packet, add, add_learner, carries_entries, id, remove};
 
-/// n1 leads, and knows that all members support membership changes.
+/// n1 leads, and has recorded the initial members.
 pub(crate) fn led(nodes: usize, initial: u64) -> Lab {
     let mut lab = Lab::changing(nodes, initial);
     lab.elect(id(1));
@@ -25,7 +25,7 @@ pub(crate) fn is_done(lab: &Lab, tag: Tag) -> bool {
 pub(crate) fn an_unresponsive_member_does_not_join() {
     let mut lab = led(2, 1);
     lab.isolate(id(2));
-    let change = lab.change(id(1), |members| members.add(id(2), "nowhere"));
+    let change = lab.change(id(1), [add(2, "nowhere")]);
     lab.run();
     lab.run_heartbeats(id(1), 10);
     let write = lab.propose_and_run(id(1), "on");
@@ -41,8 +41,8 @@ pub(crate) fn a_new_leader_rejects_changes_until_it_has_committed_an_entry() {
     let mut lab = led(4, 3);
     lab.lose(|packet| matches!(packet.message.body, Body::Append { .. }));
     lab.elect(id(2));
-    let change = lab.change(id(2), |members| members.add(id(4), "new"));
-    assert!(matches!(lab.outcome(change), Some(Event::Refused { refusal: Refusal::Changing, .. })));
+    let change = lab.change(id(2), [add(4, "new")]);
+    assert_eq!(lab.refusal(change), Some(Refusal::Changing));
 }
 
 /// Thesis §4.1: n1 has begun a change that no other node has, and another leader's entry replaces it.
@@ -50,7 +50,7 @@ pub(crate) fn a_new_leader_rejects_changes_until_it_has_committed_an_entry() {
 pub(crate) fn a_replaced_change_is_undone() {
     let mut lab = led(4, 3);
     lab.isolate(id(1));
-    lab.change(id(1), |members| members.add(id(4), "new"));
+    lab.change(id(1), [add(4, "new")]);
     lab.run();
     assert_eq!(lab.raft(id(1)).members().target().len(), 4);
 
@@ -65,7 +65,7 @@ pub(crate) fn a_replaced_change_is_undone() {
 #[test]
 pub(crate) fn a_node_whose_removal_is_replaced_is_a_voter_again() {
     let mut lab = led(3, 3);
-    lab.change(id(1), |members| members.remove(id(1)));
+    lab.change(id(1), [remove(1)]);
     while let Some(packet) = lab.next() {
         if lab.voters(id(1)) == [2, 3] {
             break;
@@ -93,7 +93,7 @@ pub(crate) fn a_change_waits_for_a_majority() {
     let mut lab = led(3, 3);
     lab.isolate(id(2));
     lab.run_heartbeats(id(1), usize::try_from(ELECTION.as_millis() / HEARTBEAT.as_millis()).unwrap_or(0) + 2);
-    lab.change(id(1), |members| members.remove(id(3)));
+    lab.change(id(1), [remove(3)]);
     lab.run();
     lab.run_heartbeats(id(1), 4);
     let write = lab.propose_and_run(id(1), "on");
@@ -109,7 +109,7 @@ pub(crate) fn a_change_waits_for_a_majority() {
 #[test]
 pub(crate) fn a_removed_leader_finishes_the_change() {
     let mut lab = led(3, 3);
-    lab.change(id(1), |members| members.remove(id(1)));
+    lab.change(id(1), [remove(1)]);
     lab.run();
     assert!(lab.role(id(2)) == Role::Leader || lab.role(id(3)) == Role::Leader);
     assert_eq!(lab.role(id(1)), Role::Follower);
@@ -121,7 +121,7 @@ pub(crate) fn a_removed_leader_finishes_the_change() {
 #[test]
 pub(crate) fn a_removed_node_can_finish_its_removal() {
     let mut lab = led(2, 2);
-    lab.change(id(1), |members| members.remove(id(1)));
+    lab.change(id(1), [remove(1)]);
     while let Some(packet) = lab.next() {
         if lab.voters(id(1)) == [2] {
             break;
@@ -139,90 +139,12 @@ pub(crate) fn a_removed_node_can_finish_its_removal() {
     assert_eq!(lab.role(id(2)), Role::Leader);
 }
 
-/// A member that does not report support for changes may run an older release. It can be removed, but not
-/// stay.
-#[test]
-pub(crate) fn an_older_version_blocks_changes() {
-    let mut lab = Lab::changing(4, 3);
-    let answers = |body: &Body| matches!(body, Body::AnsweredRead { .. });
-    lab.lose(move |packet| packet.from == id(3) && answers(&packet.message.body));
-    lab.elect(id(1));
-    lab.run_heartbeats(id(1), 2);
-    let refused = lab.change(id(1), |members| members.add(id(4), "new"));
-    assert!(matches!(
-        lab.outcome(refused),
-        Some(Event::Refused { refusal: Refusal::Silent { node }, .. }) if *node == id(3)
-    ));
-
-    lab.change(id(1), |members| members.add(id(4), "new")?.remove(id(3)));
-    lab.run();
-    lab.run_heartbeats(id(1), 2);
-    assert_eq!(lab.voters(id(1)), [1, 2, 4]);
-}
-
-/// All members have supported the first change. So a new leader needs no response from them before the next
-/// one.
-#[test]
-pub(crate) fn an_unresponsive_member_stops_only_the_first_change() {
-    let mut lab = Lab::changing(5, 3);
-    lab.elect(id(1));
-    lab.run_heartbeats(id(1), 2);
-    lab.change(id(1), |members| members.add(id(4), "new"));
-    lab.run();
-    lab.run_heartbeats(id(1), 2);
-    let answers = |body: &Body| matches!(body, Body::AnsweredRead { .. });
-    lab.lose(move |packet| {
-        [packet.from, packet.to].contains(&id(1)) || packet.from == id(3) && answers(&packet.message.body)
-    });
-    lab.elect(id(2));
-    lab.heal();
-    lab.isolate(id(3));
-    lab.run_heartbeats(id(2), 2);
-    lab.change(id(2), |members| members.add(id(5), "newer"));
-    lab.run();
-    lab.run_heartbeats(id(2), 2);
-    assert_eq!(lab.voters(id(2)), [1, 2, 3, 4, 5]);
-}
-
-/// n3 may run an older release and is being removed. Cancelling that would make it stay, so it is rejected.
-#[test]
-pub(crate) fn the_removal_of_an_older_version_cannot_be_cancelled() {
-    let mut lab = Lab::changing(4, 3);
-    let answers = |body: &Body| matches!(body, Body::AnsweredRead { .. });
-    lab.lose(move |packet| packet.to == id(4) || packet.from == id(3) && answers(&packet.message.body));
-    lab.elect(id(1));
-    lab.run_heartbeats(id(1), 2);
-    lab.change(id(1), |members| members.add(id(4), "new")?.remove(id(3)));
-    lab.run();
-    assert!(lab.raft(id(1)).members().are_changing());
-    let undone = lab.change(id(1), |members| members.remove(id(4))?.add(id(3), ""));
-    assert!(matches!(
-        lab.outcome(undone),
-        Some(Event::Refused { refusal: Refusal::Silent { node }, .. }) if *node == id(3)
-    ));
-}
-
-/// An older release is not sent an entry that it cannot read, even while it is being removed.
-#[test]
-pub(crate) fn an_older_version_gets_no_entry_about_members() {
-    let mut lab = Lab::changing(4, 3);
-    let answers = |body: &Body| matches!(body, Body::AnsweredRead { .. });
-    lab.lose(move |packet| packet.from == id(3) && answers(&packet.message.body));
-    lab.elect(id(1));
-    lab.run_heartbeats(id(1), 2);
-    lab.change(id(1), |members| members.add(id(4), "new")?.remove(id(3)));
-    lab.run();
-    lab.run_heartbeats(id(1), 2);
-    lab.campaign(id(3));
-    assert_eq!(lab.raft(id(3)).members().at(), Index::ZERO);
-}
-
 /// n3 is not sent the last entry of the change that removes it, until it requests votes.
 #[test]
 pub(crate) fn a_removed_member_learns_of_its_removal() {
     let mut lab = led(4, 4);
     lab.isolate(id(3));
-    lab.change(id(1), |members| members.remove(id(3)));
+    lab.change(id(1), [remove(3)]);
     lab.run();
     lab.run_heartbeats(id(1), 2);
     assert!(lab.raft(id(3)).members().target().contains(&id(3)));
@@ -235,24 +157,6 @@ pub(crate) fn a_removed_member_learns_of_its_removal() {
     assert_eq!(lab.voters(id(3)), [1, 2, 4]);
     assert!(removed.are_members_settled());
     assert_eq!(lab.role(id(1)), Role::Leader);
-}
-
-/// n1 leads, and runs a version that would append a change like any other proposal. So n2 does not forward
-/// it.
-#[test]
-pub(crate) fn an_older_leader_is_sent_no_change() {
-    let mut lab = Lab::changing(4, 3);
-    // Such a version sends no queries of what a node supports, and ignores the reports.
-    lab.lose(|packet| matches!(packet.message.body, Body::AskRead { .. } | Body::AnsweredRead { .. }));
-    lab.elect(id(1));
-    lab.run_heartbeats(id(1), 2);
-    let refused = lab.change(id(2), |members| members.add(id(4), "new"));
-    lab.run();
-    assert!(matches!(
-        lab.outcome(refused),
-        Some(Event::Refused { refusal: Refusal::Silent { node }, .. }) if *node == id(1)
-    ));
-    assert_eq!(lab.raft(id(1)).members().at(), Index::ZERO);
 }
 
 /// Pre-vote responses arrive after one of their senders has become the leader. They are not a leadership
@@ -269,25 +173,6 @@ pub(crate) fn a_late_response_deposes_no_node() {
     assert_eq!(lab.status(id(1)).term, term);
 }
 
-/// n3 runs an older version and gets no entries while it is being removed. n2 is down, so n1 could commit
-/// nothing then.
-#[test]
-pub(crate) fn an_older_version_is_not_removed_without_a_majority() {
-    let mut lab = Lab::changing(3, 3);
-    let is_old =
-        |packet: &Packet| packet.from == id(3) && matches!(packet.message.body, Body::AnsweredRead { .. });
-    lab.lose(is_old);
-    lab.elect(id(1));
-    lab.run_heartbeats(id(1), 2);
-    lab.lose(move |packet| is_old(packet) || [packet.from, packet.to].contains(&id(2)));
-    lab.run_heartbeats(id(1), usize::try_from(ELECTION.as_millis() / HEARTBEAT.as_millis()).unwrap_or(0) + 2);
-    let refused = lab.change(id(1), |members| members.remove(id(3)));
-    let write = lab.propose_and_run(id(1), "on");
-    let silent = Refusal::Silent { node: id(3) };
-    assert!(matches!(lab.outcome(refused), Some(Event::Refused { refusal, .. }) if *refusal == silent));
-    assert!(is_done(&lab, write));
-}
-
 /// An operator restarts n3 with itself as the only member, while the others can't be reached.
 #[test]
 pub(crate) fn a_member_that_is_restarted_with_another_list_does_not_lead_alone() {
@@ -301,7 +186,7 @@ pub(crate) fn a_member_that_is_restarted_with_another_list_does_not_lead_alone()
 /// A cluster of three voters and two learners, n4 and n5. n1 leads.
 fn with_learners() -> Lab {
     let mut lab = led(5, 3);
-    lab.change(id(1), |members| members.add_learner(id(4), "four")?.add_learner(id(5), "five"));
+    lab.change(id(1), [add_learner(4, "four"), add_learner(5, "five")]);
     lab.run();
     lab.run_heartbeats(id(1), 2);
     lab
@@ -336,7 +221,7 @@ pub(crate) fn an_unresponsive_learner_delays_nothing() {
     lab.run();
     assert!(matches!(lab.outcome(read), Some(Event::Readable { .. })));
 
-    lab.change(id(1), |members| members.add(id(4), "four"));
+    lab.change(id(1), [add(4, "four")]);
     lab.run();
     lab.run_heartbeats(id(1), 2);
     assert!(is_done(&lab, write));
@@ -348,7 +233,7 @@ pub(crate) fn an_unresponsive_learner_delays_nothing() {
 #[test]
 pub(crate) fn a_leader_can_become_a_learner() {
     let mut lab = led(3, 3);
-    lab.change(id(1), |members| members.add_learner(id(1), "one"));
+    lab.change(id(1), [add_learner(1, "one")]);
     lab.run();
     let next = if lab.role(id(2)) == Role::Leader { id(2) } else { id(3) };
     let write = lab.propose_and_run(next, "on");
@@ -363,39 +248,12 @@ pub(crate) fn a_leader_can_become_a_learner() {
 #[test]
 pub(crate) fn a_removed_learner_learns_of_its_removal() {
     let mut lab = with_learners();
-    lab.change(id(1), |members| members.remove(id(4)));
+    lab.change(id(1), [remove(4)]);
     lab.run();
     assert!(lab.raft(id(4)).members().learners().contains(&id(4)));
 
     lab.campaign(id(4));
     assert!(!lab.raft(id(4)).members().addresses().contains_key(&id(4)));
-}
-
-/// n3 supports changes, but treats learners as removed members. From n2's view, so does n1.
-#[test]
-pub(crate) fn an_older_version_blocks_learners() {
-    let mut lab = Lab::changing(4, 3);
-    lab.translate(|packet| match &mut packet.message.body {
-        Body::AnsweredRead { incarnation: u64::MAX, index, .. } if packet.from == id(3) => {
-            *index = Index::ZERO;
-        }
-        Body::AskRead { incarnation: u64::MAX, sequence } if packet.to == id(2) => *sequence = 0,
-        _ => {}
-    });
-    lab.elect(id(1));
-    lab.run_heartbeats(id(1), 2);
-    let refused = [1, 2].map(|node| {
-        let change = lab.change(id(node), |members| members.add_learner(id(4), "new"));
-        lab.run();
-        match lab.outcome(change) {
-            Some(Event::Refused { refusal: Refusal::Silent { node }, .. }) => node.0,
-            _ => 0,
-        }
-    });
-    let voter = lab.change(id(2), |members| members.add(id(4), "new"));
-    lab.run();
-    assert_eq!(refused, [3, 1]);
-    assert!(is_done(&lab, voter));
 }
 
 /// n3 is dead, so the removal of n2 waits. It keeps waiting when n2 is elected.
@@ -404,12 +262,12 @@ pub(crate) fn a_new_leader_does_not_count_on_dead_voters() {
     let mut lab = led(3, 3);
     lab.isolate(id(3));
     lab.run_heartbeats(id(1), 10);
-    lab.change(id(1), |members| members.remove(id(2)));
+    lab.change(id(1), [remove(2)]);
     lab.run_heartbeats(id(1), 2);
-    lab.hand_over(id(1));
+    lab.transfer(id(1));
     lab.run();
     assert_eq!(lab.role(id(2)), Role::Leader);
-    assert!(!lab.raft(id(2)).hears(id(3)));
+    assert!(lab.raft(id(2)).progress().any(|peer| peer.id == id(3) && !peer.is_responsive));
     let write = lab.propose(id(2), "on");
     lab.run_heartbeats(id(2), 2);
     assert!(is_done(&lab, write));
@@ -420,7 +278,7 @@ pub(crate) fn a_new_leader_does_not_count_on_dead_voters() {
 pub(crate) fn a_change_does_not_count_on_a_hung_disk() {
     let mut lab = led(3, 3);
     lab.hold_disk(id(3), true);
-    lab.change(id(1), |members| members.remove(id(2)));
+    lab.change(id(1), [remove(2)]);
     lab.run_heartbeats(id(1), 4);
     let write = lab.propose(id(1), "on");
     lab.run_heartbeats(id(1), 2);
@@ -442,9 +300,9 @@ pub(crate) fn a_joining_node_that_lacks_entries_does_not_vote() {
     lab.run_heartbeats(id(1), 2);
     lab.lose(|packet| {
         matches!(&packet.message.body, Body::Append { prev, entries, .. } if prev.index > Index(5) && prev.index < Index(20) && !entries.is_empty())
-            || matches!(packet.message.body, Body::Rejected { hint, .. } if hint.index > Index(5))
+            || matches!(packet.message.body, Body::Rejected { hint, .. } | Body::RejectedWithRanges { hint, .. } if hint.index > Index(5))
     });
-    lab.change(id(1), |members| members.add(id(2), ""));
+    lab.change(id(1), [add(2, "")]);
     lab.run_heartbeats(id(1), 4);
     assert!(lab.status(id(2)).last.index > Index(5));
     assert_eq!(lab.voters(id(1)), [1]);
@@ -459,50 +317,35 @@ pub(crate) fn a_joining_node_that_lacks_entries_does_not_vote() {
 #[test]
 pub(crate) fn a_stuck_addition_can_be_cancelled() {
     let mut lab = led(5, 3);
-    lab.change(id(1), |members| members.add_learner(id(4), ""));
+    lab.change(id(1), [add_learner(4, "")]);
     lab.run_heartbeats(id(1), 4);
     lab.lose(|packet| [packet.from, packet.to].iter().any(|node| [id(3), id(5)].contains(node)));
-    lab.change(id(1), |members| members.add(id(5), ""));
+    lab.change(id(1), [add(5, "")]);
     lab.run_heartbeats(id(1), 4);
     lab.compact(id(2), &["the state"]);
-    lab.hand_over(id(1));
+    lab.transfer(id(1));
     lab.run();
     lab.run_heartbeats(id(2), 2);
     assert!(lab.raft(id(2)).members().are_changing());
-    let cancel = lab.change(id(2), |members| members.remove(id(5)));
+    let cancel = lab.change(id(2), [remove(5)]);
     lab.run_heartbeats(id(2), 2);
     assert!(is_done(&lab, cancel));
     assert!(lab.raft(id(2)).are_members_settled());
 }
 
-/// The cluster has grown from n1 alone to three nodes. `Durable::recover` restarts two of them.
+/// The cluster has grown from n1 alone to three nodes. Two of them restart with the initial list.
 #[test]
-pub(crate) fn a_plain_restart_follows_the_members_in_the_log() {
+pub(crate) fn a_restart_follows_the_members_in_the_log() {
     let mut lab = led(3, 1);
-    lab.change(id(1), |members| members.add(id(2), "")?.add(id(3), ""));
+    lab.change(id(1), [add(2, ""), add(3, "")]);
     lab.run_heartbeats(id(1), 4);
     lab.compact(id(2), &["the state"]);
-    lab.restart_plainly(id(2)); // it is not in its own list
-    lab.restart_plainly(id(1));
+    lab.restart_with(id(2), |_| {}); // it is not in its own list
+    lab.restart_with(id(1), |_| {});
     lab.isolate(id(1));
     lab.campaign(id(1));
     assert_ne!(lab.role(id(1)), Role::Leader);
     assert_eq!(lab.voters(id(2)), [1, 2, 3]);
-}
-
-/// n3 is restarted by `Durable::recover` before its log has any members. The leader has asked its previous
-/// process.
-#[test]
-pub(crate) fn a_plain_node_follows_members_that_arrive_later() {
-    let mut lab = Lab::changing(4, 3);
-    lab.lose(|packet| packet.to == id(3) && matches!(packet.message.body, Body::Append { .. }));
-    lab.elect(id(1));
-    lab.run_heartbeats(id(1), 2);
-    lab.restart_plainly(id(3));
-    lab.heal();
-    lab.change(id(1), |members| members.add(id(4), ""));
-    lab.run_heartbeats(id(1), 6);
-    assert_eq!(lab.voters(id(3)), [1, 2, 3, 4]);
 }
 
 /// n2 has the entry that adds it, but misses a later one while the change waits for n3.
@@ -512,7 +355,7 @@ fn a_joining_node_gets_no_vote_while_it_lags_by_more_than_two_election_timeouts(
     for (heartbeats, voters) in [(2, vec![1, 2, 3]), (two_election_timeouts + 1, vec![1])] {
         let mut lab = led(3, 1);
         lab.isolate(id(3));
-        lab.change(id(1), |members| members.add(id(2), "n2")?.add(id(3), "n3"));
+        lab.change(id(1), [add(2, "n2"), add(3, "n3")]);
         lab.run_heartbeats(id(1), 2);
 
         lab.lose(|packet| packet.to == id(3) || carries_entries(packet));
@@ -530,33 +373,35 @@ fn a_joining_node_gets_no_vote_while_it_lags_by_more_than_two_election_timeouts(
 fn a_rebuilt_snapshot_keeps_the_members() {
     let mut lab = Lab::changing(2, 1);
     lab.elect(id(1));
-    lab.change(id(1), |members| members.add(id(2), ""));
+    lab.change(id(1), [add(2, "")]);
     lab.run_heartbeats(id(1), 6);
     lab.compact(id(1), &["the state"]);
     lab.run();
     let stored = lab.disk(id(1));
     let snapshot = stored.snapshot.as_ref().expect("a snapshot");
-    assert_eq!(&Snapshot::new(snapshot.last, snapshot.raw_parts().to_vec()), snapshot);
+    let rows: Vec<_> = snapshot.raw_parts().into_iter().map(Chunk::into_stored).collect();
+    let rebuilt = Snapshot::new(snapshot.last, rows.into_iter().map(Chunk::from_stored).collect());
+    assert_eq!(&rebuilt, snapshot);
 
-    // Without them, the entries that are kept for followers still have the members.
-    let image =
-        Image { snapshot: Some(Snapshot::new(snapshot.last, snapshot.parts().to_vec())), ..stored.clone() };
-    let config = Config::new(id(1), Voters::majority([id(1)]).expect("one voter"));
-    let raft = Raft::recover(config, image, 0, Time::ZERO).expect("a valid image");
+    let base = snapshot.last;
+    let image = Image { term: base.term, base, snapshot: Some(rebuilt), ..Image::default() };
+    let builder = Builder::new(id(1), [(id(1), "")]).expect("one voter");
+    let raft = builder.start(image, 0, Time::ZERO).expect("a valid image");
     assert_eq!(raft.members(), lab.raft(id(1)).members());
 }
 
-/// The configured voters may be a joint configuration. Then both sides decide, permanently.
+/// A leader treats initial voters that are joint like a change that another leader has begun.
 #[test]
-fn joint_voters_that_are_fixed_stay() {
-    let sides = [[1, 2, 3], [3, 4, 5]].map(|side| side.map(id));
-    let voters = Voters::joint(sides[0], sides[1]).expect("distinct ids");
-    let mut lab = Lab::with(&[&[][..]; 5], |config| config.voters = voters.clone());
-    lab.elect(id(1));
-    lab.run_heartbeats(id(1), 3);
-    let write = lab.propose_and_run(id(1), "a");
-    assert!(matches!(lab.outcome(write), Some(Event::Proposed { .. })));
-    assert_eq!(*lab.raft(id(1)).members().voters(), voters);
+fn joint_initial_voters_become_the_new_side() {
+    let [old, new] = [[3, 4, 5], [1, 2, 3]].map(|side| side.map(id));
+    let voters = Voters::joint(new, old).expect("distinct ids");
+    let incoming: Vec<_> = voters.incoming().map(|voter| voter.0).collect();
+    let mut lab = Lab::changing_with(5, 5, |config| config.voters = voters.clone());
+    lab.elect(id(3));
+    lab.run_heartbeats(id(3), 3);
+    let write = lab.propose_and_run(id(3), "a");
+    assert!(is_done(&lab, write));
+    assert_eq!(lab.voters(id(3)), incoming);
 }
 
 /// A follower does not send what no leader could take.
@@ -565,26 +410,29 @@ fn members_with_long_addresses_are_rejected_immediately() {
     let mut lab = Lab::changing_with(3, 3, |config| config.proposal_bytes_max = 100);
     lab.elect(id(1));
     lab.run_heartbeats(id(1), 2);
+    let address = "x".repeat(100);
     for node in [1, 2] {
-        let change = lab.change(id(node), |members| members.add(id(4), "x".repeat(100)));
+        let change = lab.change(id(node), [add(4, &address)]);
         let outcome = lab.outcome(change);
         assert!(
-            matches!(outcome, Some(Event::Refused { refusal: Refusal::TooLarge { .. }, .. })),
+            matches!(
+                outcome,
+                Some(Event::Rejected { error: Rejected { reason: Refusal::TooLarge { .. }, .. }, .. })
+            ),
             "{outcome:?}"
         );
     }
 }
 
-/// Two of five have never been up. No node runs an older version, so each can be removed.
+/// Two of five have never been up.
 #[test]
-fn lost_members_can_be_removed_one_by_one() {
+fn members_that_never_ran_can_be_removed_one_by_one() {
     let mut lab = Lab::changing(5, 5);
-    lab.all_follow_changes();
     lab.crash(id(4), 0);
     lab.crash(id(5), 0);
     lab.elect(id(1));
     for lost in [4, 5] {
-        let removal = lab.change(id(1), |members| members.remove(id(lost)));
+        let removal = lab.change(id(1), [remove(lost)]);
         lab.run();
         lab.run_heartbeats(id(1), 3);
         assert!(matches!(lab.outcome(removal), Some(Event::Proposed { .. })), "{:?}", lab.outcome(removal));
@@ -598,10 +446,7 @@ fn lost_members_can_be_removed_one_by_one() {
 fn all_members_can_be_replaced_in_one_change() {
     let mut lab = led(6, 3);
     lab.propose_and_run(id(1), "old");
-    let replace = |members: quorate_raft::Members| {
-        let members = members.add(id(4), "four")?.add(id(5), "five")?.add(id(6), "six")?;
-        members.remove(id(1))?.remove(id(2))?.remove(id(3))
-    };
+    let replace = [add(4, "four"), add(5, "five"), add(6, "six"), remove(1), remove(2), remove(3)];
     let change = lab.change(id(2), replace); // any node forwards it
     lab.run();
     lab.run_heartbeats(id(1), 3);
@@ -622,12 +467,37 @@ fn all_members_can_be_replaced_in_one_change() {
 /// A proposal that looks like a membership entry would change the membership unnoticed.
 #[test]
 fn proposals_cannot_pose_as_members() {
-    let mut lab = Lab::changing(1, 1);
+    let mut lab = Lab::changing(2, 1);
     lab.elect(id(1));
-    lab.change(id(1), |members| members.add(id(2), "new"));
+    lab.change(id(1), [add(2, "new")]);
     lab.run();
     let entry = lab.raft(id(1)).entries().last().expect("the change").1.clone();
     let quorate_raft::Payload::Data(bytes) = entry.payload else { panic!("members are data") };
     let tag = lab.submit(id(1), Command::Propose(bytes));
-    assert!(matches!(lab.outcome(tag), Some(Event::Refused { refusal: Refusal::Reserved, .. })));
+    assert_eq!(lab.refusal(tag), Some(Refusal::Reserved));
+}
+
+/// A leader of 0.1.13 changes no membership without a report, and a follower forwards no change without a query.
+#[test]
+pub(crate) fn the_handshake_of_the_last_release_is_answered() {
+    let mut lab = led(3, 3);
+    let mut responses = |from, to, body| {
+        let message = Message { term: lab.status(id(1)).term, body };
+        lab.deliver(Packet { from: id(from), to: id(to), message });
+        lab.wire.drain(..).map(|packet| packet.message.body).collect::<Vec<_>>()
+    };
+
+    assert_eq!(responses(1, 2, Body::QuerySupport), [Body::ReportSupport { queries_back: false }]);
+    assert_eq!(responses(2, 1, Body::ReportSupport { queries_back: true }), [Body::QuerySupport]);
+    assert_eq!(responses(2, 1, Body::ReportSupport { queries_back: false }), []);
+    assert_eq!(responses(2, 3, Body::ReportSupport { queries_back: true }), []);
+}
+
+#[test]
+pub(crate) fn unrecorded_members_stay_out_of_the_log() {
+    let mut lab = Lab::changing(3, 3);
+    lab.raft_mut(id(1)).leave_members_unrecorded();
+    lab.elect(id(1));
+    lab.run_heartbeats(id(1), 2);
+    assert_eq!(lab.log(id(2)), [1]);
 }

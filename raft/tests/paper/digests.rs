@@ -3,22 +3,21 @@
 use std::hash::{DefaultHasher, Hasher};
 
 use quorate_machine::Machine;
-use quorate_raft::{Body, Index};
+use quorate_raft::{Batches, Body, Index};
 
 use crate::{
     changes::led,
     lab::{Lab, id},
     restored::receive,
-    transfer::STEPPED_DOWN,
 };
 
-/// The notice that a leader has stepped down without appending a batch.
-const NOT_APPENDED: Body = Body::Forwarded { incarnation: u64::MAX, sequence: 9, first: Some(Index(1)) };
+/// A leader has stepped down without appending a batch.
+const NOT_APPENDED: Body = Body::NotAppended { incarnation: 1, batches: Batches::One(9) };
 
 /// The digest of n1 after an input. Either n1 leads term 1 or n2 leads term 2, and n1 has a proposal in flight.
 fn digest_after<R>(leader: u64, input: impl FnOnce(&mut Lab) -> R) -> u64 {
     let mut lab = led(3, 3);
-    lab.hand_over_to(id(1), id(leader));
+    lab.transfer_to(id(1), id(leader));
     lab.run();
     lab.propose_and_flush(id(1), "in flight");
 
@@ -42,7 +41,7 @@ fn the_digest_of_a_leader_covers_reads_acknowledgements_and_the_successor() {
     let transfer = |successor| {
         digest_after(1, |lab| {
             lab.run();
-            lab.hand_over_to(id(1), id(successor));
+            lab.transfer_to(id(1), id(successor));
         })
     };
     assert_ne!(transfer(2), transfer(3), "the successor");
@@ -51,7 +50,7 @@ fn the_digest_of_a_leader_covers_reads_acknowledgements_and_the_successor() {
 #[test]
 fn the_digest_of_a_follower_covers_its_proposals_and_reads() {
     let receiving = |body| digest_after(2, |lab| receive(lab, 2, 2, body));
-    assert_ne!(receiving(NOT_APPENDED), receiving(STEPPED_DOWN), "the leader's last notice");
+    assert_ne!(receiving(NOT_APPENDED), receiving(Body::SteppedDown), "the leader's last notice");
 
     let proposal = |data| digest_after(2, |lab| lab.propose(id(1), data));
     assert_ne!(proposal("a"), proposal("b"), "a forwarded proposal");

@@ -4,14 +4,14 @@ use quorate_raft::{Body, LogId, Message, Role};
 
 use crate::{
     changes::{is_done, led},
-    lab::{Lab, Packet, at, carries_entries, id, is_append},
+    lab::{Lab, Packet, add, add_learner, at, carries_entries, id, is_append},
 };
 
 /// Two leaders fail while n4 joins. Only n1 has the joint configuration, and only n4 has the no-op with which n2
 /// replaces it. n2 stays down. So n1 needs the vote of n4, whose log is more recent, and n3 needs that of n1.
 fn with_a_replaced_joint_configuration() -> Lab {
     let mut lab = led(4, 3);
-    lab.change(id(1), |members| members.add(id(4), "new"));
+    lab.change(id(1), [add(4, "new")]);
     let begun_at = lab.status(id(1)).last.index;
     lab.lose(move |packet| {
         carries_entries(packet)
@@ -114,7 +114,7 @@ pub(crate) fn a_joining_node_does_not_campaign_for_a_candidate_with_the_same_las
 pub(crate) fn a_joining_node_does_not_campaign_if_a_majority_is_ahead_of_the_candidate() {
     let mut lab = led(5, 3);
     lab.crash(id(5), 0);
-    lab.change(id(1), |members| members.add(id(4), "four")?.add(id(5), "five"));
+    lab.change(id(1), [add(4, "four"), add(5, "five")]);
     lab.run_heartbeats(id(1), 3);
     lab.crash(id(1), 0);
     lab.elect(id(2));
@@ -125,7 +125,7 @@ pub(crate) fn a_joining_node_does_not_campaign_if_a_majority_is_ahead_of_the_can
 #[test]
 pub(crate) fn a_learner_does_not_campaign_after_it_has_denied_a_candidate() {
     let mut lab = led(4, 3);
-    lab.change(id(1), |members| members.add_learner(id(4), "new"));
+    lab.change(id(1), [add_learner(4, "new")]);
     lab.run_heartbeats(id(1), 3);
     lab.crash(id(1), 0);
     lab.lose(|packet| packet.to == id(3) && is_append(packet));
@@ -157,7 +157,7 @@ pub(crate) fn a_joining_leader_stays_after_a_failed_transfer() {
     lab.lose(is_append);
     lab.elect(id(4));
 
-    lab.hand_over_to(id(4), id(2));
+    lab.transfer_to(id(4), id(2));
     lab.heal();
     lab.run_heartbeats(id(4), 12);
     assert_eq!(lab.role(id(4)), Role::Leader);

@@ -17,8 +17,8 @@ use quorate_machine::{
 };
 use quorate_quorum::Voters;
 use quorate_raft::{
-    Body, Command, Config, Entry, Event, Image, Index, LogId, Members, MembersError, Message, Payload, Raft,
-    Record, Role, Status, Term,
+    Body, Builder, Change, Command, Config, Entry, Event, Image, Index, LogId, Message, Payload, RaftNode,
+    Record, Refusal, Role, Status, Term,
 };
 
 pub const ELECTION: Duration = Duration::from_millis(300);
@@ -35,8 +35,8 @@ pub struct Packet {
 struct Node {
     config: Config,
     /// `None` while the node is down.
-    raft: Option<Raft>,
-    out: OutboxOf<Raft>,
+    raft: Option<RaftNode>,
+    out: OutboxOf<RaftNode>,
     /// The node's own clock.
     now: Time,
     /// When it will report a gap in its log.
@@ -55,10 +55,7 @@ pub struct Lab {
     /// The messages on the network, in the order in which they were sent.
     pub wire: VecDeque<Packet>,
     loses: Rule,
-    translates: Box<dyn Fn(&mut Packet)>,
     tags: u64,
-    /// Whether the members can change.
-    allows_changes: bool,
 }
 
 pub fn id(number: u64) -> NodeId {
@@ -88,9 +85,13 @@ impl Lab {
         Self::with(logs, |_| {})
     }
 
-    /// Like [`of_logs`](Self::of_logs), with changes to the configuration.
+    /// Like [`of_logs`](Self::of_logs), with changes to the configuration. No membership fits into a chunk of these
+    /// nodes, so their logs have only the entries that the paper's figures show.
     pub fn with(logs: &[&[u64]], adjust: impl Fn(&mut Config)) -> Self {
-        Self::build(logs, adjust, false)
+        Self::build(logs, |config| {
+            config.snapshot_part_bytes_max = 32;
+            adjust(config);
+        })
     }
 
     /// Nodes that have never run. The first ones are members, the others can be added.
@@ -104,20 +105,14 @@ impl Lab {
             config.voters = voters.clone();
             adjust(config);
         };
-        Self::build(&vec![&[][..]; nodes], adjust, true)
+        Self::build(&vec![&[][..]; nodes], adjust)
     }
 
-    fn build(logs: &[&[u64]], adjust: impl Fn(&mut Config), allows_changes: bool) -> Self {
+    fn build(logs: &[&[u64]], adjust: impl Fn(&mut Config)) -> Self {
         let ids = (1..).map(NodeId).take(logs.len());
         let voters = Voters::majority(ids.clone()).expect("distinct ids");
-        let mut lab = Self {
-            nodes: BTreeMap::new(),
-            wire: VecDeque::new(),
-            loses: Box::new(|_| false),
-            translates: Box::new(|_| {}),
-            tags: 0,
-            allows_changes,
-        };
+        let mut lab =
+            Self { nodes: BTreeMap::new(), wire: VecDeque::new(), loses: Box::new(|_| false), tags: 0 };
         for (id, log) in ids.zip(logs) {
             let mut config = Config {
                 election_timeout: ELECTION,
@@ -156,11 +151,11 @@ impl Lab {
         self.nodes.keys().copied().collect()
     }
 
-    pub fn raft(&self, id: NodeId) -> &Raft {
+    pub fn raft(&self, id: NodeId) -> &RaftNode {
         self.node(id).raft.as_ref().expect("a node that is up")
     }
 
-    pub fn raft_mut(&mut self, id: NodeId) -> &mut Raft {
+    pub fn raft_mut(&mut self, id: NodeId) -> &mut RaftNode {
         self.node_mut(id).raft.as_mut().expect("a node that is up")
     }
 
@@ -203,12 +198,26 @@ impl Lab {
         assert_eq!(outcomes.next(), None, "a command has one outcome");
         outcome
     }
+
+    /// The reason for which a command was rejected, if it was.
+    pub fn refusal(&self, tag: Tag) -> Option<Refusal> {
+        match self.outcome(tag)? {
+            Event::Rejected { error, .. } => Some(error.reason),
+            _ => None,
+        }
+    }
+
+    /// Whether the node has asked for a snapshot that it has not got yet.
+    pub fn wants_snapshot(&self, id: NodeId) -> bool {
+        let has = self.status(id).snapshot.index;
+        self.events(id).iter().any(|event| matches!(event, Event::SnapshotNeeded { upto } if *upto > has))
+    }
 }
 
 /// Inputs, messages, disks and crashes.
 impl Lab {
     /// Feeds one input and stores its effects: messages, records and events.
-    pub fn feed(&mut self, id: NodeId, input: InputOf<Raft>) {
+    pub fn feed(&mut self, id: NodeId, input: InputOf<RaftNode>) {
         let Node { raft: Some(raft), out, now, unsynced, events, .. } =
             self.nodes.get_mut(&id).expect("a node of the lab")
         else {
@@ -268,8 +277,7 @@ impl Lab {
         busy
     }
 
-    pub fn deliver(&mut self, mut packet: Packet) {
-        (self.translates)(&mut packet);
+    pub fn deliver(&mut self, packet: Packet) {
         if !(self.loses)(&packet) {
             let is_append = is_append(&packet);
             self.feed(packet.to, Input::Receive { from: packet.from, message: packet.message });
@@ -282,7 +290,7 @@ impl Lab {
     /// An append has restarted the node's election timer, so a deadline that is near is that of a gap.
     fn note_gap(&mut self, id: NodeId) {
         let node = self.node_mut(id);
-        let deadline = node.raft.as_ref().and_then(Raft::deadline);
+        let deadline = node.raft.as_ref().and_then(RaftNode::deadline);
         node.gap_due_at = deadline.filter(|at| node.now < *at && *at <= node.now + HEARTBEAT / 5);
     }
 
@@ -330,11 +338,6 @@ impl Lab {
         self.lose(|_| false);
     }
 
-    /// Changes messages from now on into what another version would send.
-    pub fn translate(&mut self, into: impl Fn(&mut Packet) + 'static) {
-        self.translates = Box::new(into);
-    }
-
     /// While `holds` is true, the node's disk syncs only if the test says so.
     pub fn hold_disk(&mut self, id: NodeId, holds: bool) {
         self.node_mut(id).holds_disk = holds;
@@ -357,7 +360,7 @@ impl Lab {
         let node = self.node_mut(id);
         let mut last = None;
         for (ticket, record) in node.unsynced.drain(..records.min(node.unsynced.len())) {
-            Raft::absorb(&mut node.disk, record).expect("the records of a node are valid");
+            RaftNode::absorb(&mut node.disk, record).expect("the records of a node are valid");
             last = last.max(ticket);
         }
         last
@@ -387,17 +390,11 @@ impl Lab {
         self.restart(id);
     }
 
-    /// Starts a node again with `Durable::recover`, as generic drivers do.
-    pub fn restart_plainly(&mut self, id: NodeId) {
-        let allows_changes = core::mem::replace(&mut self.allows_changes, false);
-        self.restart_with(id, |_| {});
-        self.allows_changes = allows_changes;
-    }
-
     /// Replaces the node's disk by a checkpoint, and starts it again.
     pub fn restart_from_checkpoint(&mut self, id: NodeId) {
         let mut image = Image::default();
-        self.raft(id).checkpoint(&mut |record| Raft::absorb(&mut image, record).expect("a valid checkpoint"));
+        self.raft(id)
+            .checkpoint(&mut |record| RaftNode::absorb(&mut image, record).expect("a valid checkpoint"));
         self.restart_from(id, image);
     }
 
@@ -416,11 +413,10 @@ impl Lab {
 
     /// Starts a new process from the disk.
     pub fn restart(&mut self, id: NodeId) {
-        let recover = if self.allows_changes { Raft::recover_member } else { Raft::recover };
         let node = self.node_mut(id);
         node.starts += 1;
         let seed = 1000 * id.0 + node.starts;
-        let raft = recover(node.config.clone(), node.disk.clone(), seed, node.now);
+        let raft = Builder::from(node.config.clone()).start(node.disk.clone(), seed, node.now);
         node.raft = Some(raft.expect("the records of a node are valid"));
         node.out = Outbox::new();
         node.holds_disk = false;
@@ -537,32 +533,12 @@ impl Lab {
         }
     }
 
-    /// Proposes a change of this node's current membership.
-    pub fn change(&mut self, id: NodeId, edit: impl Fn(Members) -> Result<Members, MembersError>) -> Tag {
-        self.tags += 1;
-        let tag = Tag(self.tags);
-        let node = self.node_mut(id);
-        let raft = node.raft.as_mut().expect("a node that is up");
-        let members = edit(raft.members().clone()).expect("a valid change");
-        if let Err((command, refusal)) = raft.change(node.now, tag, members) {
-            node.events.push(Event::Refused { tag, command, refusal });
-        }
-        tag
-    }
-
-    pub fn all_follow_changes(&mut self) {
-        for raft in self.nodes.values_mut().filter_map(|node| node.raft.as_mut()) {
-            raft.all_follow_changes();
-        }
+    pub fn change(&mut self, id: NodeId, changes: impl IntoIterator<Item = Change>) -> Tag {
+        self.submit(id, Command::ChangeMembership(changes.into_iter().collect()))
     }
 
     pub fn expect_checkpoints(&mut self, id: NodeId) {
         self.node_mut(id).raft.as_mut().expect("the node runs").expect_checkpoints();
-    }
-
-    pub fn use_leases(&mut self, id: NodeId) {
-        let node = self.node_mut(id);
-        node.raft.as_mut().expect("a node that is up").use_leases(node.now);
     }
 
     /// The current voters on this node, on both sides of a change.
@@ -570,25 +546,23 @@ impl Lab {
         self.raft(id).members().voters().ids().iter().map(|voter| voter.0).collect()
     }
 
-    pub fn hand_over(&mut self, id: NodeId) {
-        let node = self.node_mut(id);
-        node.raft.as_mut().expect("a node that is up").hand_over(node.now);
+    pub fn transfer(&mut self, id: NodeId) -> Tag {
+        self.submit(id, Command::TransferLeadership(None))
     }
 
-    pub fn hand_over_to(&mut self, id: NodeId, successor: NodeId) {
-        let node = self.node_mut(id);
-        node.raft.as_mut().expect("a node that is up").hand_over_to(node.now, successor);
+    pub fn transfer_to(&mut self, id: NodeId, successor: NodeId) -> Tag {
+        self.submit(id, Command::TransferLeadership(Some(successor)))
     }
 
     pub fn read(&mut self, id: NodeId) -> Tag {
         self.submit(id, Command::Read)
     }
 
-    /// Compacts the node's log up to the delivered index, with `parts` as the snapshot.
-    pub fn compact(&mut self, id: NodeId, parts: &[&'static str]) -> Tag {
+    /// Compacts the node's log up to the delivered index, with `chunks` as the snapshot.
+    pub fn compact(&mut self, id: NodeId, chunks: &[&'static str]) -> Tag {
         let upto = self.status(id).delivered;
-        let parts = parts.iter().map(|part| Bytes::from_static(part.as_bytes())).collect();
-        self.submit(id, Command::Compact { upto, parts })
+        let chunks = chunks.iter().map(|chunk| Bytes::from_static(chunk.as_bytes())).collect();
+        self.submit(id, Command::CompactChunks { upto, chunks })
     }
 
     pub fn assert_agreed_after_healing(&mut self, leader: NodeId, heartbeats: usize) {
@@ -612,6 +586,18 @@ impl Lab {
 
 pub fn propose(data: &'static str) -> Command {
     Command::Propose(Bytes::from_static(data.as_bytes()))
+}
+
+pub fn add(number: u64, address: &str) -> Change {
+    Change::AddVoter { id: id(number), address: Bytes::copy_from_slice(address.as_bytes()) }
+}
+
+pub fn add_learner(number: u64, address: &str) -> Change {
+    Change::AddLearner { id: id(number), address: Bytes::copy_from_slice(address.as_bytes()) }
+}
+
+pub fn remove(number: u64) -> Change {
+    Change::Remove { id: id(number) }
 }
 
 /// What an entry without a payload takes of a log or a window.
@@ -641,7 +627,7 @@ fn image_of(log: &[u64]) -> Image {
         Record::Append { first: Index(1), entries, committed: Index::ZERO },
     ];
     for record in records {
-        Raft::absorb(&mut image, record).expect("the terms of the log do not fall");
+        RaftNode::absorb(&mut image, record).expect("the terms of the log do not fall");
     }
     image
 }

@@ -5,11 +5,7 @@ use quorate_raft::{Body, Event, Index, Message, Role, Term};
 use crate::lab::{ELECTION, Lab, Packet, id};
 
 fn three_with_leases() -> Lab {
-    let mut lab = Lab::new(3);
-    for id in lab.ids() {
-        lab.use_leases(id);
-    }
-    lab
+    Lab::with(&[&[], &[], &[]], |config| config.lease_reads = true)
 }
 
 /// Three nodes with leases. Node 1 leads, and a quorum has confirmed it.
@@ -57,10 +53,7 @@ fn s6_4_1_a_restarted_node_votes_for_no_node_at_first() {
         let mut lab = cluster_with_lease();
         lab.isolate(id(1));
         lab.pass_election_timeout(); // the third node times out
-        lab.restart(id(2));
-        if has_leases {
-            lab.use_leases(id(2));
-        }
+        lab.restart_with(id(2), |config| config.lease_reads = has_leases);
         lab.wake_at_deadline(id(3));
         lab.run();
         assert_eq!(lab.role(id(3)) == Role::Leader, !has_leases);
@@ -75,7 +68,6 @@ fn s6_4_1_a_higher_term_does_not_end_the_promise() {
         let mut lab = cluster_with_lease();
         if is_restarted {
             lab.restart(id(2));
-            lab.use_leases(id(2));
         }
         let request_vote = |lab: &mut Lab| {
             for body in [Body::Nudge, Body::Vote { last: lab.status(id(2)).last }] {
@@ -105,7 +97,6 @@ pub(crate) fn s6_4_1_a_late_message_of_the_leader_does_not_end_the_promise() {
 
     lab.crash(id(1), 0);
     lab.restart(id(1));
-    lab.use_leases(id(1));
     lab.isolate(id(2));
     lab.elect(id(1));
     assert_eq!(lab.status(id(1)).term, Term(1));
@@ -150,7 +141,7 @@ fn s6_4_1_a_leadership_transfer_ends_the_promise() {
     lab.run_heartbeats(id(1), 7); // past the quiet period
     for (from, to) in [(1, 2), (2, 3)] {
         lab.lose(move |packet| packet.from == id(from) && matches!(packet.message.body, Body::Voted { .. }));
-        lab.hand_over_to(id(from), id(to));
+        lab.transfer_to(id(from), id(to));
         lab.run();
         assert_eq!(lab.role(id(to)), Role::Leader);
     }

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use quorate_machine::NodeId;
 use quorate_raft::{Body, Event, Index};
 
-use crate::lab::{Lab, id};
+use crate::lab::{Lab, add_learner, id, remove};
 
 const OLD_STATE: [&str; 60] = ["a chunk of the old state"; 60];
 const COMMANDS: [&str; 40] = ["committed"; 40];
@@ -64,13 +64,13 @@ pub(crate) fn only_committed_entries_are_replayed_and_none_is_delivered_again() 
 #[test]
 pub(crate) fn the_new_snapshot_has_the_committed_membership() {
     let mut lab = with_long_logs();
-    lab.change(id(1), |members| members.add_learner(id(4), "n4"));
+    lab.change(id(1), [add_learner(4, "n4")]);
     lab.run_heartbeats(id(1), 8);
     let committed = lab.raft(id(1)).members().clone();
     assert!(committed.learners().contains(&id(4)));
 
     lab.isolate(id(1));
-    lab.change(id(1), |members| members.remove(id(4)));
+    lab.change(id(1), [remove(4)]);
     lab.run();
     restart_and_replay(&mut lab, id(1));
     lab.restart_from_checkpoint(id(1));

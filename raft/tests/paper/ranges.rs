@@ -8,10 +8,6 @@ use quorate_raft::{Body, Command, Entries, Entry, Event, Index, LogId, Message, 
 
 use crate::lab::{HEARTBEAT, Lab, at, id};
 
-/// The sequence number of a report, and the mark in the round of its rejection. Released nodes rely on both.
-const MISSING_RANGE: u64 = u64::MAX - 1;
-const HAS_RANGES: u64 = 1 << 63;
-
 const MILLI: Duration = Duration::from_millis(1);
 
 /// Feeds n1 a message from n2, in n1's term.
@@ -40,8 +36,8 @@ fn reported(lab: &mut Lab, within: Duration) -> Vec<(u64, u64)> {
     lab.wait(id(1), within);
     let mut ranges = Vec::new();
     for packet in lab.wire.drain(..) {
-        if let Body::AnsweredRead { incarnation, sequence: MISSING_RANGE, index } = packet.message.body {
-            ranges.push((incarnation, index.0));
+        if let Body::MissingRange { after, upto } = packet.message.body {
+            ranges.push((after.0, upto.0));
         }
     }
     ranges
@@ -124,24 +120,6 @@ pub(crate) fn a_gap_after_a_snapshot_is_reported() {
     assert_eq!(reported(&mut lab, 10 * MILLI), [(10, 12)]);
 }
 
-/// A later release may send these.
-#[test]
-pub(crate) fn an_unknown_notice_is_ignored() {
-    let mut lab = Lab::of_logs(&[&[1], &[1], &[1]]);
-    lab.elect(id(2));
-    lab.run();
-    let before = lab.status(id(1));
-
-    // As a read index for n1's first incarnation, the index 1 would contradict its committed entries.
-    for sequence in [1 << 63, u64::MAX - 2] {
-        for (incarnation, index) in [(0, 0), (1, 1), (2, u64::MAX)] {
-            receive(&mut lab, Body::AnsweredRead { incarnation, sequence, index: Index(index) });
-        }
-    }
-    assert_eq!(lab.status(id(1)), before);
-    assert!(lab.wire.is_empty());
-}
-
 /// n1 leads, and has sent the entries 2 to 21 in one append each, which have not arrived. A small copy has one.
 fn leader() -> Lab {
     let mut lab = Lab::with_leader(3);
@@ -180,7 +158,7 @@ fn idle(lab: &mut Lab, heartbeats: u32) {
 }
 
 const fn missing(after: u64, upto: u64) -> Body {
-    Body::AnsweredRead { incarnation: after, sequence: MISSING_RANGE, index: Index(upto) }
+    Body::MissingRange { after: Index(after), upto: Index(upto) }
 }
 
 #[test]
@@ -235,17 +213,17 @@ pub(crate) fn a_range_that_is_not_in_flight_is_ignored() {
     }
 }
 
-/// Followers of earlier releases report no ranges.
 #[test]
-pub(crate) fn only_a_rejection_without_the_mark_causes_a_copy() {
+pub(crate) fn only_a_rejection_without_ranges_causes_a_copy() {
     let mut lab = leader();
-    let rejection = |round| Body::Rejected { prev: Index(21), hint: at(1, 1), round };
-    assert_eq!(resent(&mut lab, rejection(HAS_RANGES)), [0_u64; 0]);
-    assert_eq!(resent(&mut lab, rejection(0)), [2]);
+    let prev = Index(21);
+    let hint = at(1, 1);
+    assert_eq!(resent(&mut lab, Body::RejectedWithRanges { prev, hint, round: 0 }), [0_u64; 0]);
+    assert_eq!(resent(&mut lab, Body::Rejected { prev, hint, round: 0 }), [2]);
 }
 
 #[test]
-pub(crate) fn a_rejection_with_the_mark_confirms_a_read() {
+pub(crate) fn a_rejection_with_ranges_confirms_a_read() {
     let mut lab = leader();
     let read = lab.read(id(1));
     lab.wait(id(1), MILLI);
@@ -253,7 +231,7 @@ pub(crate) fn a_rejection_with_the_mark_confirms_a_read() {
         unreachable!("a read begins a round");
     };
 
-    receive(&mut lab, Body::Rejected { prev: Index(21), hint: at(1, 1), round: round | HAS_RANGES });
+    receive(&mut lab, Body::RejectedWithRanges { prev: Index(21), hint: at(1, 1), round });
     receive(&mut lab, Body::Appended { matched: Index(1), round: 0 });
     assert!(matches!(lab.outcome(read), Some(Event::Readable { .. })));
 }

@@ -47,11 +47,11 @@ fn a_denied_vote_has_its_reason() {
 fn messages_of_past_leaders_and_to_a_rejoining_node_need_no_operator() {
     let lab = &mut Lab::of_logs(&[&[2], &[], &[]]);
     assert_ignored(lab, 2, 1, Body::Nudge, "of term 1, but the current term is 2", false);
-    assert_ignored(lab, 9, 2, append(at(2, 1), &[], 0), "node 9 is not a member", false);
+    assert_ignored(lab, 9, 2, Body::Nudge, "node 9 is not a member", false);
     let counters = lab.status(id(1)).counters;
     assert_eq!((counters.stale, counters.strangers), (1, 1));
 
-    receive(lab, 2, 2, Body::Commit { committed: Index::ZERO });
+    receive(lab, 2, 2, Body::SteppedDown);
     assert_ignored(lab, 2, 2, append(at(2, 1), &[], 0), "is no longer the leader", false);
 
     lab.wipe(id(1), 7);

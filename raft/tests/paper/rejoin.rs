@@ -9,7 +9,7 @@ use super::{
 };
 
 fn is_barrier_response(packet: &Packet) -> bool {
-    matches!(packet.message.body, Body::AnsweredRead { sequence: u64::MAX, index, .. } if index > Index::ZERO)
+    matches!(packet.message.body, Body::BarrierCommitted { .. })
 }
 
 /// Node 1 leads term 1, and all nodes have the entry "a" at index 2.
@@ -202,7 +202,7 @@ pub(crate) fn a_barrier_with_a_high_index_survives_a_restart() {
     let mut lab = cluster(3);
     let mut response = request_barrier(&mut lab, 1);
     let high = (1 << 40) + 3;
-    if let Body::AnsweredRead { index, .. } = &mut response.message.body {
+    if let Body::BarrierCommitted { index, .. } = &mut response.message.body {
         *index = Index(high);
     }
     lab.deliver(response);
@@ -327,10 +327,13 @@ pub(crate) fn a_node_rejoins_until_the_barrier_is_on_its_disk() {
 #[test]
 fn a_leader_lists_a_member_as_rejoining_until_it_has_the_barrier() {
     let mut lab = admitted();
-    assert!(lab.raft(id(1)).rejoining_members().eq([id(3)]));
+    let rejoining = |lab: &Lab| -> Vec<_> {
+        lab.raft(id(1)).progress().filter(|peer| peer.is_rejoining).map(|peer| peer.id).collect()
+    };
+    assert_eq!(rejoining(&lab), [id(3)]);
 
     lab.run_heartbeats(id(1), 6);
-    assert_eq!(lab.raft(id(1)).rejoining_members().count(), 0);
+    assert!(rejoining(&lab).is_empty());
 }
 
 #[test]

@@ -1,7 +1,9 @@
 //! Nodes whose disks are restored from older copies, which the paper rules out.
 
 use quorate_machine::{Input, NodeId};
-use quorate_raft::{Body, Entry, Event, IgnoreReason, Index, LogId, Message, Payload, Refusal, Role, Term};
+use quorate_raft::{
+    Body, Entry, Event, IgnoreReason, Index, LogId, Message, Payload, Refusal, Rejected, Role, Term,
+};
 
 use crate::lab::{Lab, at, carries_entries, id};
 
@@ -47,7 +49,7 @@ fn two_histories(has_later_term: bool) -> Lab {
     let mut lab = Lab::with_leader(3);
     let copies = [1, 2].map(|node| (id(node), lab.disk(id(node)).clone()));
     if has_later_term {
-        lab.hand_over_to(id(1), id(2));
+        lab.transfer_to(id(1), id(2));
         lab.run();
     }
     lab.propose_singly(id(2), "lost", 3);
@@ -65,7 +67,7 @@ fn two_histories(has_later_term: bool) -> Lab {
 }
 
 fn is_rejected_for_conflict(event: Option<&Event>) -> bool {
-    matches!(event, Some(Event::Refused { refusal: Refusal::Conflict { .. }, .. }))
+    matches!(event, Some(Event::Rejected { error: Rejected { reason: Refusal::Conflict { .. }, .. }, .. }))
 }
 
 #[test]
@@ -214,7 +216,6 @@ fn reports_loss(lab: &Lab) -> bool {
 /// How many entries node 1 reports that node 2 lacks.
 fn lag(lab: &Lab) -> u64 {
     let progress = lab.raft(id(1)).progress().find(|peer| peer.id == id(2)).expect("a follower");
-    assert_eq!(lab.raft(id(1)).copied_by(id(2)), Some(progress.matched));
     lab.status(id(1)).last.index.distance_from(progress.matched)
 }
 
@@ -248,7 +249,7 @@ pub(crate) fn a_loss_is_reported_without_reads_and_under_writes() {
 pub(crate) fn a_follower_that_has_lost_entries_is_no_successor() {
     let mut lab = with_restored_follower();
     lab.run_heartbeats(id(1), 10);
-    lab.hand_over(id(1));
+    lab.transfer(id(1));
     lab.run();
     assert_eq!(lab.role(id(3)), Role::Leader);
 }
@@ -315,7 +316,7 @@ pub(crate) fn a_restored_follower_takes_no_committed_entry_for_its_new_write() {
     let mut lab = with_reused_batch_number(lab);
 
     let write = lab.propose_and_run(id(2), "old");
-    lab.hand_over_to(id(1), id(3));
+    lab.transfer_to(id(1), id(3));
     lab.run();
     lab.run_heartbeats(id(3), 2);
     assert!(matches!(lab.outcome(write), Some(Event::Unknown { .. })), "{:?}", lab.outcome(write));
@@ -333,7 +334,7 @@ pub(crate) fn a_leader_takes_no_other_batch_with_the_same_number_for_a_duplicate
     lab.run_heartbeats(id(1), 10);
     assert_eq!(lab.status(id(2)).committed, lab.status(id(1)).last.index);
 
-    lab.hand_over_to(id(1), id(3));
+    lab.transfer_to(id(1), id(3));
     lab.run();
     assert!(matches!(lab.outcome(write), Some(Event::Unknown { .. })), "{:?}", lab.outcome(write));
 }

@@ -245,8 +245,8 @@ pub(crate) fn a_snapshot_of_undelivered_entries_is_rejected() {
     lab.isolate(id(1));
     lab.propose_and_run(id(1), "x");
     let upto = lab.status(id(1)).last.index;
-    let tag = lab.submit(id(1), Command::Compact { upto, parts: vec!["state".into()] });
-    assert!(matches!(lab.outcome(tag), Some(Event::Refused { refusal: Refusal::OutOfRange { .. }, .. })));
+    let tag = lab.submit(id(1), Command::CompactChunks { upto, chunks: vec!["state".into()] });
+    assert!(matches!(lab.refusal(tag), Some(Refusal::OutOfRange { .. })));
 }
 
 /// A WAL without snapshots can hold far more than the log's limit. Its nodes accept writes immediately after
@@ -267,7 +267,7 @@ pub(crate) fn a_long_recovered_log_has_capacity() {
             lab.run_heartbeats(id(1), 2);
             assert!(is_done(&lab, write));
             for node in lab.ids() {
-                if lab.raft(node).should_compact() {
+                if lab.wants_snapshot(node) {
                     lab.compact(node, &["the state"]);
                 }
             }
@@ -424,7 +424,7 @@ pub(crate) fn a_list_that_is_truncated_twice_is_returned_unchanged_or_not_at_all
         receive_entry(&mut lab, 4, at(1, 1), noop(2), 1);
         receive_entry(&mut lab, 4, at(2, 2), noop(4), 3);
 
-        let returned = Event::Refused { tag, command, refusal: Refusal::Superseded };
+        let returned = Event::Rejected { tag, error: (command, Refusal::Superseded).into() };
         let expected = if has_whole_list { returned } else { Event::Unknown { tag } };
         assert_eq!(lab.outcome(tag), Some(&expected));
     }

@@ -7,12 +7,9 @@ use quorate_raft::{Body, Event, Index, Message, Refusal, Role};
 
 use crate::{
     changes::{self, is_done},
-    lab::{ELECTION, HEARTBEAT, Lab, Packet, at, id, is_append},
+    lab::{ELECTION, HEARTBEAT, Lab, Packet, add_learner, at, id, is_append, remove},
     restored::receive,
 };
-
-const TIMEOUT_NOW: Body = Body::Forwarded { incarnation: u64::MAX, sequence: 0, first: None };
-pub(crate) const STEPPED_DOWN: Body = Body::Commit { committed: Index::ZERO };
 
 fn led(nodes: usize) -> Lab {
     let mut lab = Lab::with_leader(nodes);
@@ -22,7 +19,7 @@ fn led(nodes: usize) -> Lab {
 
 /// The leader steps down for `successor` and stops. Returns its last messages to n3, which are in flight.
 fn step_down(lab: &mut Lab, leader: u64, successor: u64) -> Vec<Packet> {
-    lab.hand_over_to(id(leader), id(successor));
+    lab.transfer_to(id(leader), id(successor));
     lab.flush(id(leader));
     assert_eq!(lab.role(id(leader)), Role::Follower);
     lab.crash(id(leader), usize::MAX);
@@ -109,39 +106,43 @@ pub(crate) fn a_successor_waits_for_its_disk() {
 }
 
 #[test]
-fn a_leader_stays_unless_another_voter_is_ready_within_an_election_timeout() {
+pub(crate) fn a_leader_stays_unless_another_voter_is_ready_within_an_election_timeout() {
     let mut lab = led(3);
-    receive(&mut lab, 2, 1, TIMEOUT_NOW);
+    receive(&mut lab, 2, 1, Body::TimeoutNow);
     for successor in [id(1), id(9)] {
-        lab.hand_over_to(id(1), successor);
-        assert!(!lab.raft(id(1)).is_handing_over(), "{successor}");
+        lab.transfer_to(id(1), successor);
+        assert!(!lab.status(id(1)).is_transferring, "{successor}");
     }
 
     lab.isolate(id(2));
     lab.propose(id(1), "missed");
-    lab.hand_over_to(id(1), id(2));
+    let transfer = lab.transfer_to(id(1), id(2));
     lab.run();
-    lab.run_heartbeats(id(1), 6);
-    assert!(!lab.raft(id(1)).is_handing_over());
+    lab.run_heartbeats(id(1), 5);
+    assert_eq!(lab.outcome(transfer), None);
+
+    lab.run_heartbeats(id(1), 1);
+    assert_eq!(lab.outcome(transfer), Some(&Event::Unknown { tag: transfer }));
+    assert!(!lab.status(id(1)).is_transferring);
     assert_eq!((lab.role(id(1)), lab.status(id(1)).term.0), (Role::Leader, 1));
 }
 
 #[test]
 fn a_former_leader_follows_its_successor_until_that_steps_down() {
     let mut lab = changes::led(3, 3);
-    lab.hand_over_to(id(1), id(2));
+    lab.transfer_to(id(1), id(2));
     lab.run();
     let events = lab.events(id(1)).len();
 
     // Neither the notice of a node that does not lead nor a stranger's rejection has an effect.
     lab.wait(id(1), HEARTBEAT);
-    receive(&mut lab, 3, 2, STEPPED_DOWN);
+    receive(&mut lab, 3, 2, Body::SteppedDown);
     receive(&mut lab, 9, 2, Body::Rejected { prev: Index(2), hint: at(1, 1), round: 0 });
     assert!(lab.wire.is_empty(), "{:?}", lab.wire);
     assert_eq!(lab.status(id(1)).leader, Some(id(2)));
 
-    receive(&mut lab, 2, 2, STEPPED_DOWN);
-    receive(&mut lab, 2, 2, STEPPED_DOWN);
+    receive(&mut lab, 2, 2, Body::SteppedDown);
+    receive(&mut lab, 2, 2, Body::SteppedDown);
     assert!(matches!(lab.events(id(1))[events..], [Event::Role { leader: None, .. }]), "it is reported once");
 }
 
@@ -149,9 +150,9 @@ fn a_former_leader_follows_its_successor_until_that_steps_down() {
 fn a_removed_leader_does_not_campaign_and_rejects_reads_even_after_a_compaction() {
     let mut lab = changes::led(3, 3);
     lab.run_heartbeats(id(1), 61); // by now, only a change makes the leader act on a commit immediately
-    lab.change(id(1), |members| members.remove(id(1)));
+    lab.change(id(1), [remove(1)]);
     lab.run();
-    receive(&mut lab, 2, 2, TIMEOUT_NOW);
+    receive(&mut lab, 2, 2, Body::TimeoutNow);
     assert_eq!(lab.role(id(1)), Role::Follower);
 
     lab.isolate(id(1));
@@ -159,13 +160,13 @@ fn a_removed_leader_does_not_campaign_and_rejects_reads_even_after_a_compaction(
     let read = lab.read(id(1));
     lab.run();
     lab.wait(id(1), 10 * ELECTION);
-    assert!(matches!(lab.outcome(read), Some(Event::Refused { refusal: Refusal::NotAMember { .. }, .. })));
+    assert!(matches!(lab.refusal(read), Some(Refusal::NotAMember { .. })));
 }
 
 #[test]
 fn a_leader_that_becomes_the_only_learner_steps_down() {
     let mut lab = changes::led(3, 3);
-    lab.change(id(1), |members| members.add_learner(id(1), "n1"));
+    lab.change(id(1), [add_learner(1, "n1")]);
     lab.run();
     assert_eq!((lab.role(id(1)), lab.voters(id(1))), (Role::Follower, vec![2, 3]));
 }
@@ -174,7 +175,7 @@ fn a_leader_that_becomes_the_only_learner_steps_down() {
 #[test]
 pub(crate) fn leadership_moves_without_a_timeout() {
     let mut lab = changes::led(5, 5);
-    lab.hand_over(id(1));
+    lab.transfer(id(1));
     let write = lab.propose_and_run(id(1), "during");
     let leaders: Vec<_> = lab.ids().into_iter().filter(|id| lab.role(*id) == Role::Leader).collect();
     assert!(matches!(leaders[..], [next] if next != id(1)));
@@ -187,7 +188,7 @@ pub(crate) fn the_successor_has_the_whole_log() {
     let mut lab = changes::led(3, 3);
     lab.lose(|packet| packet.to == id(2) && matches!(packet.message.body, Body::Append { .. }));
     lab.propose_and_run(id(1), "new");
-    lab.hand_over(id(1));
+    lab.transfer(id(1));
     lab.run();
     assert_eq!(lab.role(id(3)), Role::Leader);
 }
@@ -199,7 +200,7 @@ pub(crate) fn proposals_of_followers_wait_for_the_successor() {
     let mut lab = changes::led(3, 3);
     lab.lose(|packet| matches!(packet.message.body, Body::Appended { .. }));
     lab.propose_and_run(id(1), "before");
-    lab.hand_over(id(1));
+    lab.transfer(id(1));
     let during = [id(2), id(3)].map(|node| lab.propose(node, "during"));
     lab.run();
     lab.heal();
@@ -214,9 +215,9 @@ pub(crate) fn transferring_leadership_twice_loses_no_proposal() {
     let mut lab = changes::led(3, 3);
     lab.lose(|packet| matches!(packet.message.body, Body::Appended { .. }));
     lab.propose_and_run(id(1), "before");
-    lab.hand_over(id(1));
+    lab.transfer(id(1));
     let during = lab.propose_and_run(id(2), "during");
-    lab.hand_over(id(1));
+    lab.transfer(id(1));
     lab.heal();
     lab.lose(|packet| packet.from == id(2) && matches!(packet.message.body, Body::Forward { .. }));
     lab.run_heartbeats(id(1), 2);
@@ -232,7 +233,7 @@ pub(crate) fn a_failed_transfer_commits_waiting_proposals() {
     lab.run_heartbeats(id(1), 80); // until no follower has clients
     lab.isolate(id(3));
     lab.run_heartbeats(id(1), 3);
-    lab.hand_over_to(id(1), id(3));
+    lab.transfer_to(id(1), id(3));
     let write = lab.propose(id(1), "waits");
     lab.run_heartbeats(id(1), 10);
     assert!(is_done(&lab, write));
@@ -242,11 +243,11 @@ pub(crate) fn a_failed_transfer_commits_waiting_proposals() {
 #[test]
 pub(crate) fn proposals_in_flight_survive_a_transfer() {
     let mut lab = changes::led(4, 3);
-    lab.change(id(1), |members| members.add_learner(id(4), ""));
+    lab.change(id(1), [add_learner(4, "")]);
     lab.run_heartbeats(id(1), 4);
     let earlier = lab.propose_and_run(id(2), "earlier");
     let writes = [id(2), id(3), id(4)].map(|node| lab.propose_and_flush(node, "in flight"));
-    lab.hand_over_to(id(1), id(2));
+    lab.transfer_to(id(1), id(2));
     lab.flush(id(1));
     lab.run();
     lab.run_heartbeats(id(2), 2);
@@ -260,7 +261,7 @@ pub(crate) fn proposals_in_flight_survive_a_transfer() {
 fn only_the_sender_of_a_notice_has_stepped_down() {
     let mut lab = Lab::with_leader(3);
     lab.restart_with(id(3), |_| {});
-    let message = Message { term: lab.status(id(1)).term, body: STEPPED_DOWN };
+    let message = Message { term: lab.status(id(1)).term, body: Body::SteppedDown };
     lab.deliver(Packet { from: id(2), to: id(3), message });
     lab.run_heartbeats(id(1), 1);
     assert_eq!(lab.status(id(3)).leader, Some(id(1)));
@@ -270,7 +271,7 @@ fn only_the_sender_of_a_notice_has_stepped_down() {
 #[test]
 fn the_deadline_of_a_lone_successor_advances() {
     let mut lab = changes::led(2, 2);
-    lab.change(id(1), |members| members.remove(id(1)));
+    lab.change(id(1), [remove(1)]);
     while lab.role(id(2)) != Role::Candidate {
         let packet = lab.next().expect("the transfer continues");
         lab.deliver(packet);
@@ -289,7 +290,7 @@ fn a_leader_that_transfers_leadership_remembers_few_batches() {
     lab.elect(id(1));
     lab.lose(|packet| matches!(packet.message.body, Body::Appended { .. }));
     lab.propose_and_run(id(1), "before");
-    lab.hand_over(id(1));
+    lab.transfer(id(1));
     let term = lab.status(id(1)).term;
     for sequence in 1..50 {
         let body = Body::Forward { incarnation: 1, sequence, payloads: vec!["x".into()].into() };
@@ -299,7 +300,7 @@ fn a_leader_that_transfers_leadership_remembers_few_batches() {
     let given_back = Rc::new(Cell::new(0));
     let count = Rc::clone(&given_back);
     lab.lose(move |packet| {
-        let answers = matches!(packet.message.body, Body::Forwarded { first: Some(_), .. });
+        let answers = matches!(packet.message.body, Body::NotAppended { .. });
         count.set(count.get() + u32::from(answers));
         false
     });
@@ -312,7 +313,7 @@ fn a_leader_that_transfers_leadership_remembers_few_batches() {
 fn a_single_member_goes_on_leading() {
     let mut lab = Lab::changing(1, 1);
     lab.elect(id(1));
-    lab.hand_over(id(1));
+    lab.transfer(id(1));
     let write = lab.propose_and_run(id(1), "on");
     assert!(matches!(lab.outcome(write), Some(Event::Proposed { .. })));
 }
@@ -323,7 +324,7 @@ fn a_leader_transfers_leadership_to_the_voter_that_is_named() {
     for (named, leader) in [(2, 2), (3, 3), (1, 1), (9, 1)] {
         let mut lab = Lab::with_leader(3);
         lab.run();
-        lab.hand_over_to(id(1), id(named));
+        lab.transfer_to(id(1), id(named));
         lab.run();
         assert_eq!(lab.status(id(leader)).leader, Some(id(leader)), "n{named} was named");
     }

@@ -5,7 +5,7 @@ use core::time::Duration;
 
 use bytes::Bytes;
 use quorate_machine::Tag;
-use quorate_raft::{Body, Command, Event, Index, Refusal};
+use quorate_raft::{Body, Command, Index, Refusal};
 
 use crate::{
     clients::is_forward,
@@ -86,7 +86,7 @@ fn after_a_stall_a_proposal_waits_for_the_window_for_most_of_its_timeout() {
         lab.run_heartbeats(id(1), heartbeats);
         lab.propose_and_flush(id(2), "later");
 
-        let is_busy = matches!(lab.outcome(tag), Some(Event::Refused { refusal: Refusal::Busy, .. }));
+        let is_busy = lab.refusal(tag) == Some(Refusal::Busy);
         assert_eq!(is_busy, is_rejected, "after {heartbeats} heartbeats");
     }
 }

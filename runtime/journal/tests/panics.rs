@@ -3,14 +3,14 @@
 use std::{path::Path, thread};
 
 use quorate_journal::{Folder, Journal, Limits, Postcard, Report};
-use quorate_machine::{Durable as _, Ticket, Time};
-use quorate_raft::{Config, Raft, Record, Term, Voters};
+use quorate_machine::{Ticket, Time};
+use quorate_raft::{Builder, Config, RaftNode, Record, Term, Voters};
 use quorate_sim::harness::eventually;
 
 use crate::runner::identity;
 
 /// A journal with one record that is not flushed. Its callback panics at these reports of the journal's threads.
-fn open(data: &Path, is_fatal: fn(&Report<'_>) -> bool) -> (Raft, Journal) {
+fn open(data: &Path, is_fatal: fn(&Report<'_>) -> bool) -> (RaftNode, Journal) {
     let caller = thread::current().id();
     let observe = move |report: Report<'_>| {
         assert!(thread::current().id() == caller || !is_fatal(&report), "the logger has failed");
@@ -18,9 +18,9 @@ fn open(data: &Path, is_fatal: fn(&Report<'_>) -> bool) -> (Raft, Journal) {
 
     let folder = Folder::open(data, identity()).unwrap();
     let config = Config::new(identity().node, Voters::majority([identity().node]).unwrap());
-    let recover = |image| Raft::recover(config, image, 1, Time::ZERO);
+    let recover = |image| Builder::from(config).start(image, 1, Time::ZERO);
     let (raft, mut journal, _) =
-        Journal::open::<Raft, Postcard>(folder, Limits::default(), recover, observe).unwrap();
+        Journal::open::<RaftNode, Postcard>(folder, Limits::default(), recover, observe).unwrap();
 
     journal.persist::<_, Postcard>(Some(Ticket(1)), Record::Vote { term: Term(1), vote: None }).unwrap();
     (raft, journal)
@@ -31,7 +31,7 @@ fn fails_after_a_panic_at(is_fatal: fn(&Report<'_>) -> bool) {
     let (raft, mut journal) = open(temporary.path(), is_fatal);
     journal.flush();
     journal.request_checkpoint();
-    journal.checkpoint_if_due::<Raft, Postcard>(&raft);
+    journal.checkpoint_if_due::<RaftNode, Postcard>(&raft);
 
     let error = eventually("a failure", || journal.progress().err());
     assert!(error.to_string().contains("panicked"), "{error}");

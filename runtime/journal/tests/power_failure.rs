@@ -15,7 +15,7 @@ use quorate_journal::{
 };
 use quorate_machine::Rng;
 use quorate_quorum::Voters;
-use quorate_raft::{Config, Raft, Record, RecoverError, Term};
+use quorate_raft::{Builder, Config, RaftNode, Record, RecoverError, Term};
 
 const SECTOR_BYTES: usize = 512;
 /// A record's term is its position in the WAL, plus this for each earlier start.
@@ -43,7 +43,7 @@ impl Codec<Record> for Padded {
 }
 
 struct Node {
-    raft: Raft,
+    raft: RaftNode,
     journal: Journal,
     recovery: Recovery,
     /// The term of the last record that was recovered.
@@ -59,7 +59,7 @@ impl Node {
         let (notify, progressed) = mpsc::channel();
         let recover = |image: quorate_raft::Image| {
             term = image.term.0;
-            Raft::recover_member(config, image, 0, Time::ZERO)
+            Builder::from(config).start(image, 0, Time::ZERO)
         };
 
         let inherit_mutant = crate::inherit_mutant();
@@ -71,7 +71,7 @@ impl Node {
         };
 
         let (raft, journal, recovery) =
-            Journal::open::<Raft, Padded>(folder, Limits::default(), recover, observe)?;
+            Journal::open::<RaftNode, Padded>(folder, Limits::default(), recover, observe)?;
         Ok(Self { raft, journal, recovery, term, progressed })
     }
 
@@ -157,7 +157,7 @@ pub(crate) fn any_unsynced_sectors_may_survive() {
             fs::write(&wal, &file).unwrap();
 
             let folder = ReadOnlyFolder::open(data).unwrap().unwrap();
-            let (_, dropped) = folder.read_image::<Raft, Padded>().unwrap();
+            let (_, dropped) = folder.read_image::<RaftNode, Padded>().unwrap();
             if file == synced || file == written {
                 assert!(dropped.is_none(), "seed {seed}: {dropped:?}");
             }
@@ -231,7 +231,7 @@ pub(crate) fn a_finished_segment_has_no_padding() {
     // The checkpoint deletes the segment. After a crash before that, it would be read.
     fs::hard_link(data.join("journal-0"), &kept).unwrap();
     node.journal.request_checkpoint();
-    node.journal.checkpoint_if_due::<Raft, Padded>(&node.raft);
+    node.journal.checkpoint_if_due::<RaftNode, Padded>(&node.raft);
     node.journal.finish().unwrap();
     assert_eq!(fs::metadata(kept).unwrap().len(), length);
 }

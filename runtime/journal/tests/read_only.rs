@@ -11,7 +11,7 @@ use quorate_journal::{
     Postcard, ReadOnlyFolder, Ticket, Time,
 };
 use quorate_quorum::Voters;
-use quorate_raft::{Config, Raft, Record, RecoverError, Term};
+use quorate_raft::{Builder, Config, RaftNode, Record, RecoverError, Term};
 
 pub(super) fn open(data: &Path) -> Result<Folder, FolderError> {
     Folder::open(data, Identity { cluster: "test".into(), node: NodeId(1) })
@@ -20,9 +20,9 @@ pub(super) fn open(data: &Path) -> Result<Folder, FolderError> {
 /// Writes a record for each term, with one sync, and returns the WAL.
 pub(super) fn write(data: &Path, terms: &[u64]) -> Vec<u8> {
     let config = Config::new(NodeId(1), Voters::majority([NodeId(1)]).unwrap());
-    let recover = |image| Raft::recover_member(config, image, 0, Time::ZERO);
+    let recover = |image| Builder::from(config).start(image, 0, Time::ZERO);
     let (_, mut journal, _) =
-        Journal::open::<Raft, Postcard>(open(data).unwrap(), Limits::default(), recover, |_| {}).unwrap();
+        Journal::open::<RaftNode, Postcard>(open(data).unwrap(), Limits::default(), recover, |_| {}).unwrap();
     for &term in terms {
         let record = Record::Vote { term: Term(term), vote: None };
         journal.persist::<_, Postcard>(Some(Ticket(term)), record).unwrap();
@@ -40,7 +40,7 @@ fn files(data: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
 /// Returns the last term and the tail that was dropped. Also checks that no file changes.
 fn read(data: &Path) -> Result<(u64, Option<DroppedTail>), OpenError<RecoverError>> {
     let before = files(data);
-    let read = ReadOnlyFolder::open(data).unwrap().unwrap().read_image::<Raft, Postcard>();
+    let read = ReadOnlyFolder::open(data).unwrap().unwrap().read_image::<RaftNode, Postcard>();
     assert!(files(data) == before, "the directory has changed");
     read.map(|(image, dropped)| (image.term.0, dropped))
 }

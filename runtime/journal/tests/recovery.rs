@@ -7,7 +7,7 @@ use quorate_journal::{
     Codec, Journal, JournalFolderError, Limits, NodeId, OpenError, Postcard, ReadOnlyFolder, Time,
 };
 use quorate_quorum::Voters;
-use quorate_raft::{Config, Raft, Record, RecoverError};
+use quorate_raft::{Builder, Config, RaftNode, Record, RecoverError};
 
 use super::{
     read_only::{open, write},
@@ -30,11 +30,11 @@ impl Codec<Record> for UnknownVariant {
     }
 }
 
-fn start(data: &Path) -> Result<(Raft, Journal), OpenError<RecoverError>> {
+fn start(data: &Path) -> Result<(RaftNode, Journal), OpenError<RecoverError>> {
     let config = Config::new(NodeId(1), Voters::majority([NodeId(1)]).unwrap());
-    let recover = |image| Raft::recover_member(config, image, 0, Time::ZERO);
+    let recover = |image| Builder::from(config).start(image, 0, Time::ZERO);
     let (raft, journal, _) =
-        Journal::open::<Raft, Postcard>(open(data).unwrap(), Limits::default(), recover, |_| {})?;
+        Journal::open::<RaftNode, Postcard>(open(data).unwrap(), Limits::default(), recover, |_| {})?;
     Ok((raft, journal))
 }
 
@@ -64,7 +64,7 @@ pub(crate) fn an_undecodable_checkpoint_prevents_the_start() {
     let error = start_error(data);
     assert!(matches!(&error, OpenError::Record { path, .. } if path.ends_with("checkpoint-1")), "{error}");
 
-    let image = ReadOnlyFolder::open(data).unwrap().unwrap().read_image::<Raft, Postcard>();
+    let image = ReadOnlyFolder::open(data).unwrap().unwrap().read_image::<RaftNode, Postcard>();
     assert!(matches!(image, Err(OpenError::Record { .. })));
 }
 

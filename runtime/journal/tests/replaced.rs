@@ -15,7 +15,7 @@ use std::{
 
 use quorate_journal::{Folder, FolderError, Journal, Limits, Postcard, Report, Ticket, Time, restore};
 use quorate_quorum::Voters;
-use quorate_raft::{Config, Raft, Record, Term};
+use quorate_raft::{Builder, Config, RaftNode, Record, Term};
 use tempfile::TempDir;
 
 use super::runner::{committed_numbers, copy_all, identity, open, write};
@@ -88,25 +88,25 @@ fn content(directory: &Path) -> BTreeMap<OsString, Vec<u8>> {
     files.map(|file| (file.file_name(), fs::read(file.path()).unwrap())).collect()
 }
 
-fn recover(folder: &Arc<Folder>) -> (Raft, Journal) {
+fn recover(folder: &Arc<Folder>) -> (RaftNode, Journal) {
     try_to_recover(folder).unwrap()
 }
 
-fn try_to_recover(folder: &Arc<Folder>) -> Result<(Raft, Journal), Box<dyn Error>> {
+fn try_to_recover(folder: &Arc<Folder>) -> Result<(RaftNode, Journal), Box<dyn Error>> {
     let node = identity().node;
     let config = Config::new(node, Voters::majority([node]).unwrap());
-    let recover = |image| Raft::recover_member(config, image, 0, Time::ZERO);
+    let recover = |image| Builder::from(config).start(image, 0, Time::ZERO);
 
     let inherit_mutant = crate::inherit_mutant();
     let observe = move |_: Report<'_>| inherit_mutant();
     let (raft, journal, _) =
-        Journal::open::<Raft, Postcard>(Arc::clone(folder), Limits::default(), recover, observe)?;
+        Journal::open::<RaftNode, Postcard>(Arc::clone(folder), Limits::default(), recover, observe)?;
     Ok((raft, journal))
 }
 
-fn begin_checkpoint(raft: &Raft, journal: &mut Journal) {
+fn begin_checkpoint(raft: &RaftNode, journal: &mut Journal) {
     journal.request_checkpoint();
-    journal.checkpoint_if_due::<Raft, Postcard>(raft);
+    journal.checkpoint_if_due::<RaftNode, Postcard>(raft);
 }
 
 fn append(journal: &mut Journal, ticket: Option<Ticket>) {

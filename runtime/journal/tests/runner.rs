@@ -10,9 +10,9 @@ use std::{
 use quorate_journal::{
     Ended, Folder, Identity, JournalFolderError, Limits, OpenError, Output, RunError, Runner,
 };
-use quorate_machine::{Durable as _, NodeId, Tag};
+use quorate_machine::{NodeId, Tag};
 use quorate_quorum::Voters;
-use quorate_raft::{Command, Config, Event, Raft};
+use quorate_raft::{Builder, Command, Config, Event, RaftNode};
 
 const NODE: NodeId = NodeId(1);
 
@@ -20,12 +20,12 @@ pub(crate) fn identity() -> Identity {
     Identity { cluster: "test".into(), node: NODE }
 }
 
-pub(crate) fn open(data: &Path, limits: &Limits) -> Runner<Raft> {
+pub(crate) fn open(data: &Path, limits: &Limits) -> Runner<RaftNode> {
     let folder = Folder::open(data, identity()).unwrap();
     let mut config = Config::new(NODE, Voters::majority([NODE]).unwrap());
     config.election_timeout = std::time::Duration::from_millis(2);
     config.heartbeat = std::time::Duration::from_millis(1);
-    Runner::open(folder, config, limits.clone()).unwrap()
+    Runner::open(folder, config.into(), limits.clone()).unwrap()
 }
 
 fn checkpoints_from(bytes: u64) -> Limits {
@@ -35,7 +35,7 @@ fn checkpoints_from(bytes: u64) -> Limits {
 }
 
 /// Proposes a number, and waits until it is committed.
-pub(crate) fn write(node: &mut Runner<Raft>, number: u64) -> Result<(), RunError> {
+pub(crate) fn write(node: &mut Runner<RaftNode>, number: u64) -> Result<(), RunError> {
     node.submit(Tag(number), Command::Propose(number.to_string().into()));
     while let Some(output) = node.next_output()? {
         if matches!(output, Output::Emit(Event::Proposed { tag: Tag(done), .. }) if done == number) {
@@ -46,7 +46,7 @@ pub(crate) fn write(node: &mut Runner<Raft>, number: u64) -> Result<(), RunError
 }
 
 /// Returns at least the first `count` numbers that a node delivers after its start.
-pub(crate) fn committed_numbers(node: &mut Runner<Raft>, count: u64) -> Vec<u64> {
+pub(crate) fn committed_numbers(node: &mut Runner<RaftNode>, count: u64) -> Vec<u64> {
     let mut numbers = Vec::new();
     while (numbers.len() as u64) < count {
         let Some(Output::Emit(Event::Committed { entries, .. })) = node.next_output().unwrap() else {
@@ -108,10 +108,10 @@ fn seed_of_a_start(data: &Path) -> u64 {
     let mut given = None;
     let recover = |image, seed, now| {
         given = Some(seed);
-        Raft::recover(config, image, seed, now)
+        Builder::from(config).start(image, seed, now)
     };
 
-    Runner::<Raft>::open_with(folder, Limits::default(), recover).unwrap();
+    Runner::<RaftNode>::open_with(folder, Limits::default(), recover).unwrap();
     given.unwrap()
 }
 
@@ -234,7 +234,7 @@ pub(crate) fn a_directory_that_has_lost_a_file_is_rejected() {
     fs::remove_file(data.join("CURRENT")).unwrap();
     let folder = Folder::open(&data, identity()).unwrap();
     let config = Config::new(NODE, Voters::majority([NODE]).unwrap());
-    let error = Runner::<Raft>::open(folder, config, Limits::default()).unwrap_err();
+    let error = Runner::<RaftNode>::open(folder, config.into(), Limits::default()).unwrap_err();
     assert!(matches!(error, OpenError::Journal(JournalFolderError::Missing { .. })), "{error}");
 }
 

@@ -3,7 +3,7 @@
 use alloc::{collections::VecDeque, vec::Vec};
 
 use quorate_machine::{NodeId, Tag, Time};
-use quorate_raft::{Index, Members, Raft, Refusal, Role, node::Transfer};
+use quorate_raft::{Command as RaftCommand, Index, Members, RaftNode, Refusal, Role};
 
 use crate::{
     Event, Failure, Query, Replicated,
@@ -22,6 +22,16 @@ pub(crate) struct Admin {
     pub(crate) ready_checks: VecDeque<ReadyCheck>,
     /// Callers that wait for a compaction, each with the index that Raft's snapshot must reach.
     compactions: Vec<(Tag, Index)>,
+    /// The tag of the latest transfer to a successor that this node has chosen itself.
+    own_transfer: Option<Tag>,
+}
+
+/// A caller's leadership transfer.
+#[derive(Clone, Copy, Debug)]
+struct Transfer {
+    tag: Tag,
+    /// The tag of the command to Raft.
+    number: Tag,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -40,7 +50,11 @@ impl Admin {
     pub(crate) fn deadline(&self) -> Option<Time> {
         let stop = self.checks.first().map(|check| check.until);
         let ready = self.ready_checks.front().map(|check| check.until);
-        earlier(self.transfer.map(|transfer| transfer.until), earlier(stop, ready))
+        earlier(stop, ready)
+    }
+
+    pub(crate) fn is_transfer(&self, number: Tag) -> bool {
+        self.transfer.is_some_and(|transfer| transfer.number == number) || self.own_transfer == Some(number)
     }
 
     pub(crate) fn has_compactions(&self) -> bool {
@@ -58,7 +72,7 @@ impl Admin {
 }
 
 impl StopCheck {
-    fn outcome(&self, now: Time, raft: &Raft) -> Option<Result<(), Failure>> {
+    fn outcome(&self, now: Time, raft: &RaftNode) -> Option<Result<(), Failure>> {
         let status = raft.status();
         if status.role != Role::Leader {
             return Some(Err(rejection(Refusal::NotLeader { leader: status.leader })));
@@ -69,11 +83,8 @@ impl StopCheck {
                 return status.durable >= self.last;
             }
             // The match index of a rejoining node may be that of its lost WAL.
-            if raft.rejoining_members().any(|member| member == id) {
-                return false;
-            }
             let mut fresh = raft.progress().filter(|peer| peer.last_contact >= Some(self.since));
-            fresh.any(|peer| peer.id == id && peer.matched >= self.last)
+            fresh.any(|peer| peer.id == id && peer.matched >= self.last && !peer.is_rejoining)
         };
         if self.leaves_quorum(raft.members(), is_ready) {
             return Some(Ok(()));
@@ -98,7 +109,7 @@ impl StopCheck {
 }
 
 #[expect(clippy::wildcard_enum_match_arm, reason = "all other reasons are passed on")]
-const fn rejection(refusal: Refusal) -> Failure {
+pub(crate) const fn rejection(refusal: Refusal) -> Failure {
     match refusal {
         Refusal::NotLeader { leader: Some(leader) } => Failure::NotLeader { leader: leader.0 },
         Refusal::NotLeader { leader: None } => Failure::NoLeader,
@@ -116,9 +127,41 @@ fn outcome_event<R, A>(tag: Tag, outcome: Result<(), Failure>) -> Event<R, A> {
 
 impl<S: Replicated, Q: Query<S::State>> Protocol<S, Q> {
     pub(crate) fn on_transfer(&mut self, now: Time, tag: Tag, to: Option<NodeId>, out: &mut Out<S, Q>) {
-        let begun = self.raft.start_transfer(now, tag, to, &mut self.admin.transfer);
-        if begun.is_err() || self.admin.transfer.is_none() {
-            out.emit(outcome_event(tag, begun.map_err(rejection)));
+        let number = self.next_number();
+        if self.admin.transfer.is_some() {
+            let status = self.raft.status();
+            let is_leader = status.role == Role::Leader;
+            let refusal =
+                if is_leader { Refusal::Busy } else { Refusal::NotLeader { leader: status.leader } };
+            out.emit(Event::Failed { tag, failure: rejection(refusal) });
+            return;
+        }
+
+        self.admin.transfer = Some(Transfer { tag, number });
+        self.submit(now, number, RaftCommand::TransferLeadership(to), out);
+    }
+
+    /// Begins a leadership transfer whose outcome no caller waits for. Raft rejects it if this node does not lead, or
+    /// another transfer is in progress.
+    pub(crate) fn give_up_leadership(&mut self, now: Time, to: Option<NodeId>, out: &mut Out<S, Q>) {
+        let number = self.next_number();
+        if to.is_some() {
+            self.admin.own_transfer = Some(number);
+        }
+        self.submit(now, number, RaftCommand::TransferLeadership(to), out);
+    }
+
+    /// A node that was asked to step down meanwhile now looks for any successor.
+    pub(crate) fn on_transfer_timeout(&mut self, now: Time, number: Tag, out: &mut Out<S, Q>) {
+        self.end_transfer(number, Err(Failure::TransferTimedOut), out);
+        if self.changes.is_stepping_down() {
+            self.give_up_leadership(now, None, out);
+        }
+    }
+
+    pub(crate) fn end_transfer(&mut self, number: Tag, outcome: Result<(), Failure>, out: &mut Out<S, Q>) {
+        if let Some(transfer) = self.admin.transfer.take_if(|transfer| transfer.number == number) {
+            out.emit(outcome_event(transfer.tag, outcome));
         }
     }
 
@@ -139,7 +182,7 @@ impl<S: Replicated, Q: Query<S::State>> Protocol<S, Q> {
         self.report_admin(now, out);
     }
 
-    /// Ends the transfer and the checks that have an outcome.
+    /// Ends the checks that have an outcome.
     #[inline]
     pub(crate) fn report_admin(&mut self, now: Time, out: &mut Out<S, Q>) {
         if self.admin.deadline().is_some() {
@@ -151,13 +194,7 @@ impl<S: Replicated, Q: Query<S::State>> Protocol<S, Q> {
     fn report_outcomes(&mut self, now: Time, out: &mut Out<S, Q>) {
         self.report_ready_checks(now, out);
 
-        let Self { admin: Admin { transfer, checks, .. }, raft, .. } = self;
-        let ended = transfer.take_if(|transfer| transfer.is_done(raft) || transfer.until <= now);
-        if let Some(ended) = ended {
-            let outcome = if ended.is_done(raft) { Ok(()) } else { Err(Failure::TransferTimedOut) };
-            out.emit(outcome_event(ended.tag, outcome));
-        }
-
+        let Self { admin: Admin { checks, .. }, raft, .. } = self;
         checks.retain(|check| {
             let Some(outcome) = check.outcome(now, raft) else { return true };
             out.emit(outcome_event(check.tag, outcome));
@@ -183,8 +220,7 @@ impl<S: Replicated, Q: Query<S::State>> Protocol<S, Q> {
     fn replicated(&self) -> Index {
         let first = self.raft.status().first;
         let needs_snapshot = |matched: Index| Index::ZERO < matched && matched.next() < first;
-        let served =
-            self.raft.progress().filter(|peer| self.raft.hears(peer.id) || !needs_snapshot(peer.matched));
+        let served = self.raft.progress().filter(|peer| peer.is_responsive || !needs_snapshot(peer.matched));
         served.map(|peer| peer.matched).min().unwrap_or(Index(u64::MAX))
     }
 

@@ -2,7 +2,7 @@
 //! retried meanwhile, as if there were no leader.
 
 use quorate_machine::{Durable as _, Input, InputOf, Time};
-use quorate_raft::{Image, Raft, Refusal};
+use quorate_raft::{Image, RaftNode, Refusal};
 
 use crate::{
     Query, Replicated,
@@ -35,7 +35,7 @@ impl<S, Q> Protocol<S, Q> {
 impl<S: Replicated, Q: Query<S::State>> Protocol<S, Q> {
     /// Rejects a read, and ignores all other inputs.
     #[cold]
-    pub(crate) fn feed_while_held(&mut self, now: Time, input: &InputOf<Raft>, out: &mut Out<S, Q>) {
+    pub(crate) fn feed_while_held(&mut self, now: Time, input: &InputOf<RaftNode>, out: &mut Out<S, Q>) {
         if let Input::Submit { tag, command: quorate_raft::Command::Read } = input {
             self.on_read_refused(now, *tag, Refusal::NoLeader, out);
         }

@@ -143,7 +143,7 @@ impl<S, Q> Protocol<S, Q> {
         if id == self.config.raft.id {
             return self.raft.is_rejoining();
         }
-        self.raft.rejoining_members().any(|member| member == id)
+        self.raft.progress().any(|peer| peer.id == id && peer.is_rejoining)
     }
 
     fn progress_of(&self, now: Time, id: NodeId) -> Option<MemberProgress> {
@@ -153,12 +153,13 @@ impl<S, Q> Protocol<S, Q> {
         }
 
         let status = self.raft.status();
-        let (matched, contact_at, gets_chunks) = if id == status.id && status.role == Role::Leader {
-            (status.durable, Some(now), false)
-        } else {
-            let peer = self.raft.progress().find(|peer| peer.id == id)?;
-            (peer.matched, peer.last_contact, peer.is_receiving_snapshot)
-        };
+        let (matched, contact_at, gets_chunks, is_responsive) =
+            if id == status.id && status.role == Role::Leader {
+                (status.durable, Some(now), false, true)
+            } else {
+                let peer = self.raft.progress().find(|peer| peer.id == id)?;
+                (peer.matched, peer.last_contact, peer.is_receiving_snapshot, peer.is_responsive)
+            };
 
         // A stream may stay open after the follower has returned to the log.
         let has_stream = self.catch_up.as_ref().is_some_and(|catch_up| catch_up.streams_to(id));
@@ -167,7 +168,7 @@ impl<S, Q> Protocol<S, Q> {
             match_index: matched.0,
             lag: status.committed.distance_from(matched),
             last_contact: contact_at.map(|at| now.since(at)),
-            is_receiving_snapshot: (gets_chunks || gets_rows) && self.raft.hears(id),
+            is_receiving_snapshot: (gets_chunks || gets_rows) && is_responsive,
         })
     }
 

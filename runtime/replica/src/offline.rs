@@ -3,7 +3,7 @@
 use alloc::{format, vec::Vec};
 
 use bytes::Bytes;
-use quorate_raft::{Image, Index, LogId, Record};
+use quorate_raft::{Chunk, Image, Index, LogId, Record};
 
 use crate::{
     Broken, SnapshotReader, SnapshotWriter, StateMachine, Unreadable, applier::without_panic,
@@ -84,7 +84,11 @@ pub fn replay<S: StateMachine>(state: &mut S, disk: &Image) -> Result<(), Broken
 /// The records with which a node's log is replaced by a snapshot up to `last`.
 pub fn snapshot_records(last: LogId, parts: Vec<Bytes>) -> impl Iterator<Item = Record> {
     let count = u32::try_from(parts.len()).unwrap_or(u32::MAX);
-    let parts = (0..).zip(parts).map(move |(part, bytes)| Record::Part { last, part, bytes });
+    let parts = (0..).zip(parts).map(move |(part, bytes)| Record::Part {
+        last,
+        part,
+        bytes: Chunk::from_stored(bytes),
+    });
     parts.chain([Record::Snapshot { last, parts: count, base: last, keep: false }])
 }
 

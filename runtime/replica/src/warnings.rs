@@ -3,7 +3,7 @@
 use alloc::vec::Vec;
 use core::{mem::discriminant, time::Duration};
 
-use quorate_raft::{IgnoreReason, Ignored, Raft};
+use quorate_raft::{IgnoreReason, Ignored, RaftNode};
 
 /// How often a warning is repeated while its cause lasts.
 const REPEAT_AFTER: Duration = Duration::from_secs(60);
@@ -19,7 +19,7 @@ pub struct Warnings {
 impl Warnings {
     /// The warning to log now, if any. Call it in each turn. A conflict is left to the error that stops the node.
     #[inline]
-    pub fn next(&mut self, raft: &Raft) -> Option<Ignored> {
+    pub fn next(&mut self, raft: &RaftNode) -> Option<Ignored> {
         let ignored = raft.last_ignored()?;
         if !ignored.reason.needs_operator() || matches!(ignored.reason, IgnoreReason::Conflict { .. }) {
             return None;

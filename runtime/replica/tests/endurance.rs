@@ -6,7 +6,7 @@
 use core::{fmt::Debug, marker::PhantomData, time::Duration};
 
 use quorate_machine::{Durable, NodeId, Rng, Tag};
-use quorate_raft::{Image, Index, Raft, Record};
+use quorate_raft::{Image, RaftNode, Record};
 use quorate_replica::{
     Command, Config, Event, Request,
     on_leader::{self, OnLeader},
@@ -52,12 +52,12 @@ pub(crate) trait Server:
     /// The number of commands for each one that reaches the log.
     const COMMANDS_PER_ENTRY: u32;
 
-    fn start(raft: quorate_raft::Config, options: Options, rng: &mut Rng) -> Recover<Self>;
+    fn start(raft: quorate_raft::Config, rng: &mut Rng) -> Recover<Self>;
     fn command(k: u64, rng: &mut Rng) -> Self::Command;
     /// The command that an event answers, and whether it has succeeded.
     fn outcome(event: &Self::Event) -> Option<(Tag, bool)>;
     fn raft_message(message: &Self::Message) -> Option<&quorate_raft::Message>;
-    fn log(&self) -> &Raft;
+    fn log(&self) -> &RaftNode;
     /// The last entry whose effect is in the state.
     fn applied(&self) -> u64;
     /// The state after that entry, if it is known.
@@ -69,13 +69,13 @@ impl<K: Kind> Server for K {
     const INITIAL_MEMBERS: u8 = 3;
     const COMMANDS_PER_ENTRY: u32 = 1;
 
-    fn start(raft: quorate_raft::Config, options: Options, rng: &mut Rng) -> Recover<Self> {
+    fn start(raft: quorate_raft::Config, rng: &mut Rng) -> Recover<Self> {
         // With short pieces, writing or restoring the state takes a second.
         let snapshot_log_bytes_min = 2 << 10;
         let snapshot_piece_bytes = pick(rng, &[64, 4 << 10, 4 << 10]);
         let config = Config { snapshot_log_bytes_min, snapshot_piece_bytes, ..Config::new(raft) };
         let config = (config, Counters::new(Counter::large(STATE_BYTES)));
-        Box::new(move |image, seed, now| Kind::start(config, options, image, seed, now))
+        Box::new(move |image, seed, now| Self::recover(config, image, seed, now))
     }
 
     fn command(k: u64, rng: &mut Rng) -> cluster::NodeCommand {
@@ -95,7 +95,7 @@ impl<K: Kind> Server for K {
         Some(message)
     }
 
-    fn log(&self) -> &Raft {
+    fn log(&self) -> &RaftNode {
         self.raft()
     }
 
@@ -113,7 +113,7 @@ impl Server for OnLeader<Sum> {
     const INITIAL_MEMBERS: u8 = 5;
     const COMMANDS_PER_ENTRY: u32 = 4;
 
-    fn start(raft: quorate_raft::Config, _: Options, _: &mut Rng) -> Recover<Self> {
+    fn start(raft: quorate_raft::Config, _: &mut Rng) -> Recover<Self> {
         // The simulator's clients avoid broken nodes. Without records of its own, a leader would never notice
         // that its disk hangs.
         let machine = Settings { ballast: STATE_BYTES, tick: Some(Duration::from_secs(1)), is_old: false };
@@ -134,7 +134,7 @@ impl Server for OnLeader<Sum> {
         if let on_leader::Message::Log(message) = message { Some(message) } else { None }
     }
 
-    fn log(&self) -> &Raft {
+    fn log(&self) -> &RaftNode {
         self.raft()
     }
 
@@ -162,7 +162,7 @@ impl<S: Server> Subject for Cluster<S> {
         load::set_limits(&mut raft);
         raft.log_keep_entries = pick(&mut rng, &[0, 4_096]);
         raft.snapshot_part_bytes_max = 256;
-        (options, S::start(raft, options, &mut rng))
+        (options, S::start(raft, &mut rng))
     }
 
     fn app(&self, _: NodeId, _: &Plan) {}
@@ -203,12 +203,7 @@ impl<S: Server> Subject for Cluster<S> {
     }
 
     fn under_load(&self, view: &View<'_, Self>) -> Result<(), String> {
-        // A `Replica` begins the first membership change only once each initial member has responded, since
-        // it may run an earlier version.
-        let mut servers = view.nodes().iter().filter_map(Node::machine);
-        let must_wait =
-            S::INITIAL_MEMBERS < S::NODES && servers.all(|server| server.log().members().at() == Index::ZERO);
-        if must_wait { Ok(()) } else { have_caught_up(view, LAG_MAX) }
+        have_caught_up(view, LAG_MAX)
     }
 
     fn core(&self, _: &Plan, healthy: NodeSet, _: &mut Rng) -> NodeSet {
@@ -276,7 +271,7 @@ impl<S: Server> Subject for Cluster<S> {
 fn have_caught_up<S: Server>(view: &View<'_, Cluster<S>>, lag_max: u64) -> Result<(), String> {
     let core = || view.core().iter().filter_map(|id| view.node(id)?.machine());
     let latest = core().map(|server| server.applied()).max().unwrap_or(0);
-    let has_joined = |raft: &Raft| {
+    let has_joined = |raft: &RaftNode| {
         raft.members().voters().contains(NodeId(S::NODES.into())) && !raft.members().are_changing()
     };
 

@@ -68,7 +68,7 @@ impl Explored for SingleNode {
 const SCOPES: [&str; 2] =
     ["nodes 1, commands 3, wakes 6, crashes 1", "nodes 1, commands 3, wakes 4, crashes 2"];
 /// This scope has two writes, of which the second must see the first.
-const QUICK_SCOPE: &str = "nodes 1, commands 2, wakes 3, crashes 1";
+const QUICK_SCOPE: &str = "nodes 1, commands 2, wakes 5, crashes 1";
 
 /// The writes that were acknowledged or read in any interleaving.
 static SEEN: AtomicI64 = AtomicI64::new(0);

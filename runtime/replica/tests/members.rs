@@ -4,7 +4,7 @@ use core::time::Duration;
 
 use quorate_machine::NodeId;
 use quorate_quorum::Voters;
-use quorate_raft::{Body, Entry, Message, Payload, Role};
+use quorate_raft::{Body, Entry, Members, Message, Payload, Role};
 use quorate_replica::{Change, Command, Config, Event, Failure};
 
 use crate::lab::{TextLab, Texts};
@@ -72,6 +72,58 @@ fn the_members_are_reported_before_the_caller_of_a_change() {
     let (members, are_settled) = last_report.unwrap();
     assert_eq!(members.target(), [own, NodeId(2)]);
     assert!(!are_settled);
+}
+
+#[test]
+fn a_new_cluster_removes_a_member_that_has_never_run() {
+    let all = [1, 2, 3, 4, 5].map(NodeId);
+    for caller in IDS {
+        let mut lab = TextLab::new();
+        for id in IDS {
+            let raft = quorate_raft::Config::new(id, Voters::majority(all).unwrap());
+            lab.start(id, (Config::new(raft), Texts::default())).unwrap();
+        }
+        lab.run(Duration::from_secs(3));
+
+        let removal = lab.submit(caller, Command::Change(Change { add: vec![], remove: vec![NodeId(5)] }));
+        lab.run(Duration::from_secs(5));
+
+        let (_, outcome) =
+            lab.take_events().into_iter().find(|(_, event)| event.tag() == Some(removal)).unwrap();
+        assert!(matches!(outcome, Event::Done { .. }), "{outcome:?}");
+        for id in IDS {
+            let raft = lab.node(id).unwrap().raft();
+            assert_eq!(raft.members().voters().ids(), &all[..4]);
+            assert!(raft.are_members_settled());
+        }
+    }
+}
+
+/// Raft rejects an empty list of edits, and the removal of a node that is not a member.
+#[test]
+fn a_change_without_effect_succeeds_and_an_invalid_one_fails() {
+    let (mut lab, leader, follower) = start_three_nodes();
+    let too_long = vec![b'a'; Members::ADDRESS_BYTES_MAX + 1];
+    let too_many = (4..=65).map(|id| (NodeId(id), "".into())).collect();
+    let cases = [
+        (Change::default(), None),
+        (Change { add: vec![], remove: vec![NodeId(9), NodeId(9)] }, None),
+        (Change { add: vec![(NodeId(9), "nine".into())], remove: vec![NodeId(9)] }, None),
+        (Change { add: vec![], remove: IDS.to_vec() }, Some(Failure::Members)),
+        (Change { add: vec![(NodeId(4), too_long.into())], remove: vec![] }, Some(Failure::Members)),
+        (Change { add: too_many, remove: vec![] }, Some(Failure::Members)),
+    ];
+
+    for (change, failure) in cases {
+        for caller in [leader, follower] {
+            let tag = lab.submit(caller, Command::Change(change.clone()));
+            lab.run(Duration::from_millis(200));
+
+            let expected = failure.map_or(Event::Done { tag }, |failure| Event::Failed { tag, failure });
+            assert!(lab.take_events().contains(&(caller, expected)), "{change:?} on {caller}");
+            assert_eq!(lab.node(leader).unwrap().raft().members().target(), IDS);
+        }
+    }
 }
 
 /// Accepting the new address would add the node again.

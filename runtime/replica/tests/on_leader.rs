@@ -8,8 +8,8 @@ use quorate_machine::{
     Durable, Effect, Input, InputOf, Lab, Machine, NodeId, OutboxOf, Rng, Tag, Ticket, Time,
 };
 use quorate_quorum::Voters;
-use quorate_raft::{Body, Entry, Image, Index, LogId, Payload, Role, Term};
-use quorate_replica::on_leader::{Config, Event, Group, Message, OnLeader, Outside};
+use quorate_raft::{Body, ConfigError, Entry, Image, Index, LogId, Payload, Role, Term};
+use quorate_replica::on_leader::{Config, Event, Group, Message, OnLeader, Outside, RecoverError};
 use quorate_sim::{
     Answers, App, Bounds, Fault, Invariant, Marks, Node, NodeSet, Plan, Portrait, Step, StepKind, Subject,
     Trigger, View, Who,
@@ -475,6 +475,40 @@ pub(crate) fn the_applied_index_of_the_configuration_skips_no_records() {
     start(&mut lab, |config| config.raft.applied = Index(50));
     lab.run(SECOND);
     assert_eq!(lab.node(ONLY).map(|node| *node.image()), Some(100));
+}
+
+/// Raft itself would start such a node, which then waits for a member to add it.
+#[test]
+fn a_node_that_is_not_a_voter_does_not_start() {
+    let id = NodeId(4);
+    let error = OnLeader::recover(config(id, 3), Image::default(), 1, Time::ZERO).unwrap_err();
+    assert_eq!(error, RecoverError::Raft(ConfigError::NotAVoter { id }.into()));
+}
+
+/// A node of 0.1.13 that is elected with an uncommitted membership entry would never commit it.
+#[test]
+fn the_log_has_no_membership() {
+    let mut lab = Lab::new();
+    start(&mut lab, |config| config.records_max = 4);
+    lab.run(SECOND);
+    for _ in 0..6 {
+        lab.submit(ONLY, 1);
+        lab.run(SECOND);
+    }
+    assert!(lab.disk(ONLY).unwrap().snapshot.is_some());
+    assert_eq!(lab.node(ONLY).unwrap().raft().members().at(), Index::ZERO);
+
+    for sum in [6, 16] {
+        start(&mut lab, |config| config.records_max = 4);
+        lab.run(SECOND);
+        assert_eq!(lab.node(ONLY).map(|node| *node.image()), Some(sum));
+        assert_eq!(lab.node(ONLY).unwrap().raft().members().at(), Index::ZERO);
+
+        for _ in 0..10 {
+            lab.submit(ONLY, 1);
+        }
+        lab.run(SECOND);
+    }
 }
 
 const UPGRADED: NodeId = NodeId(1);

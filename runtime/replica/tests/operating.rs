@@ -1,7 +1,7 @@
 //! What an operator sees of a cluster, and the commands that steer it.
 
 use quorate_machine::{NodeId, Tag};
-use quorate_raft::{Index, Refusal};
+use quorate_raft::{Index, Refusal, Role};
 use quorate_replica::{Change, Command, Failure, MemberProgress, MemberRole};
 
 use crate::{
@@ -122,6 +122,22 @@ pub(crate) fn a_transfer_to_a_node_that_has_just_failed_is_a_failure() {
     assert_eq!(again, Err(Failure::Refused(Refusal::Unreachable { node: down })));
 }
 
+/// Raft rejects a second transfer, so the leader begins it when the first has failed.
+#[test]
+pub(crate) fn a_leader_steps_down_although_its_transfer_to_a_failed_node_is_in_progress() {
+    let (mut cluster, leader, [down, up]) = healthy_cluster();
+    cluster.kill(down);
+    cluster.run_with_writes(SECOND / 10, 10); // so the transfer waits for the successor to catch up
+
+    let transfer = cluster.ask(leader, Command::TransferLeadership(Some(down)));
+    assert_eq!(execute(&mut cluster, leader, Command::HandOver), Ok(()));
+    assert_ne!(node(&cluster, leader).raft().role(), Role::Leader);
+    assert_eq!(outcome(&mut cluster, transfer), Err(Failure::TransferTimedOut));
+
+    cluster.run(SECOND / 10);
+    assert_eq!(cluster.leader(), Some(up));
+}
+
 /// At the time of the second check, the leader's last contact with the stopped node is still recent.
 #[test]
 pub(crate) fn a_node_must_stay_while_another_one_has_just_stopped() {
@@ -148,7 +164,7 @@ pub(crate) fn a_node_must_stay_while_another_one_is_catching_up() {
     cluster.start(absent).unwrap();
     cluster.busy_until.insert(absent, cluster.lab.now() + 2 * SECOND);
     cluster.run(SECOND);
-    assert!(node(&cluster, leader).raft().hears(absent));
+    assert!(node(&cluster, leader).raft().progress().any(|peer| peer.id == absent && peer.is_responsive));
 
     let check = |cluster: &mut Cluster| execute(cluster, leader, Command::OkToStop(leader));
     assert_eq!(check(&mut cluster), Err(Failure::NeededForQuorum { node: leader.0 }));

@@ -9,7 +9,7 @@ use quorate_machine::{
     NodeId, Pair, Stepper, Time,
 };
 use quorate_quorum::Voters;
-use quorate_raft::{Image, Raft};
+use quorate_raft::{Builder, Image};
 use quorate_replica::{
     Command, Config, detached,
     persistent::{Applier, Owner, Persistent, initialize},
@@ -59,7 +59,7 @@ fn lines_after_joining(confirmed: Confirmed) -> usize {
     let mut leader = Stepper::new(leader);
 
     let (new, mut new_applier) = create(NEW, Vec::new());
-    let other = Raft::recover(raft_config(NEW, NEW), Image::default(), 7, Time::ZERO).unwrap();
+    let other = Builder::from(raft_config(NEW, NEW)).start(Image::default(), 7, Time::ZERO).unwrap();
     let mut new = Stepper::new(Pair::new(other, new));
 
     let mut now = Time::ZERO;

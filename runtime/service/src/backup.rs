@@ -8,7 +8,7 @@ use std::path::PathBuf;
 use bytes::Bytes;
 use quorate_journal::{DroppedTail, FolderError, Identity, OpenError, ReadOnlyFolder, RunError};
 use quorate_machine::NodeId;
-use quorate_raft::{Image, Raft, RecoverError};
+use quorate_raft::{Image, RaftNode, RecoverError};
 use quorate_replica::{
     Broken, Failure, StateMachine, Unreadable, persistent::DatabaseError, read_state, replay, write_state,
 };
@@ -208,7 +208,7 @@ pub(crate) fn open_stopped(config: &Config) -> Result<ReadOnlyFolder, BackupErro
 }
 
 pub(crate) fn read_wal(folder: &ReadOnlyFolder) -> Result<(Image, Option<DroppedTail>), BackupError> {
-    let (wal, dropped_tail) = folder.read_image::<Raft, Postcard>()?;
+    let (wal, dropped_tail) = folder.read_image::<RaftNode, Postcard>()?;
     if let Some(dropped) = &dropped_tail {
         tracing::warn!(node = folder.identity().node.0, "{dropped}");
     }

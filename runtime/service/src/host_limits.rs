@@ -87,7 +87,7 @@ impl HostLimits {
 #[cfg(test)]
 mod tests {
     use bytes::Bytes;
-    use quorate_raft::{Body, Entries, Entry, Index, LogId, Message, Payload, Record, Term};
+    use quorate_raft::{Body, Chunk, Entries, Entry, Index, LogId, Message, Payload, Record, Term};
 
     use super::OVERHEAD_BYTES;
 
@@ -105,7 +105,7 @@ mod tests {
         ];
         let records = [
             Record::Append { first: index, entries, committed: index },
-            Record::Part { last, part: u32::MAX, bytes: Bytes::new() },
+            Record::Part { last, part: u32::MAX, bytes: Chunk::from_stored(Bytes::new()) },
         ];
         let messages = bodies.map(|body| postcard::to_allocvec(&Message { term, body }).unwrap().len());
         let records = records.map(|record| postcard::to_allocvec(&record).unwrap().len());

@@ -11,7 +11,7 @@ use std::{
 
 use quorate_host::{FolderError, Host, Identity, OpenError, Roster, RunError};
 use quorate_journal::{Directory, conflict};
-use quorate_machine::{NodeId, Time};
+use quorate_machine::NodeId;
 use quorate_raft::Index;
 use quorate_replica::{Broken, NotReady, Replicated};
 use tokio::{
@@ -172,13 +172,6 @@ fn recover<S: Replicated<Command: Send, Reply: Send> + 'static>(
     applier.replay_long_log(host.machine_mut(), monitor).map_err(StartError::Replay)?;
 
     host.warn_of_syncs_above(raft.election_timeout / 3);
-    if config.leases {
-        host.machine_mut().use_leases(Time::ZERO);
-    }
-    let is_waiting = host.handle().why_rejoining().is_some();
-    if !is_waiting {
-        host.machine_mut().campaign_if_sole_voter(Time::ZERO);
-    }
     Ok(host)
 }
 

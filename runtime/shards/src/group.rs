@@ -16,7 +16,7 @@ use std::{
 };
 
 use quorate_machine::{Effect, Input, InputOf, Machine, NodeId, Outbox, OutboxOf, Time};
-use quorate_raft::{Index, LogId, Raft};
+use quorate_raft::{Index, LogId, RaftNode};
 use quorate_replica::Unreadable;
 use serde::{Deserialize, Serialize};
 
@@ -38,7 +38,7 @@ pub(crate) struct Group {
     /// The initial voters of the group.
     pub(crate) founders: Vec<NodeId>,
     // Boxed, because the nodes of the fleet's B-tree are half empty.
-    pub(crate) raft: Box<Raft>,
+    pub(crate) raft: Box<RaftNode>,
     pub(crate) replicated: Box<ReplicatedState>,
     pub(crate) applied: Index,
     /// The size in bytes of the entries since the latest snapshot, and of that snapshot.
@@ -91,7 +91,13 @@ pub(crate) enum Event {
 type Out = OutboxOf<Group>;
 
 impl Group {
-    pub(crate) fn new(id: GroupId, founders: Vec<NodeId>, raft: Raft, view: Arc<View>, now: Time) -> Self {
+    pub(crate) fn new(
+        id: GroupId,
+        founders: Vec<NodeId>,
+        raft: RaftNode,
+        view: Arc<View>,
+        now: Time,
+    ) -> Self {
         let member = Member::from_raft(raft.status().id);
         let state = if id == DIRECTORY { state::empty::<Directory>() } else { (view.config.empty)() };
         let mut clock = Clock::new(now);

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use bytes::Bytes;
 pub use quorate_journal::DroppedTail;
 use quorate_journal::{FolderError, OpenError, ReadOnlyFolder};
-use quorate_raft::{Image, LogId, Raft};
+use quorate_raft::{Image, LogId, RaftNode};
 use quorate_replica::{Broken, replay, write_state};
 use quorate_wire::Postcard;
 use thiserror::Error;
@@ -79,7 +79,7 @@ pub fn rescue(data: &Path, file: &Path) -> Result<Rescued, RescueError> {
         return Err(RescueError::OutputInData { path: file.to_owned() });
     }
 
-    let (image, dropped_tail) = folder.read_image::<Raft, Postcard>()?;
+    let (image, dropped_tail) = folder.read_image::<RaftNode, Postcard>()?;
     drop(folder); // a pipe may block for a long time
     if let Some(dropped) = &dropped_tail {
         tracing::warn!("{dropped}");

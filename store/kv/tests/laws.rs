@@ -10,7 +10,9 @@ use quorate_kv::{
 };
 use quorate_machine::{EffectOf, NodeId, Rng, Tag};
 use quorate_quorum::Voters;
-use quorate_raft::{Body, Entries, Entry, Index, LogId, Message, Payload, Record, Role, Status, Term};
+use quorate_raft::{
+    Batches, Body, Entries, Entry, Index, LogId, Message, Payload, Record, Role, Status, Term,
+};
 use quorate_sim::{
     Plan, Subject,
     laws::{Encoded, Names, Scripted, below, near},
@@ -207,6 +209,9 @@ fn body(g: &mut Gen, status: &Status) -> Body {
     // Raft counts entries, and no log gets near the largest number.
     let index = Index(near(g, status.last.index.0) % (1 << 48));
     let last = LogId { term: Term(near(g, status.last.term.0)), index };
+    // The encoding reserves the highest bit of these two.
+    let rejected_round = round & (u64::MAX >> 1);
+    let incarnation = near(g, 1) & (u64::MAX >> 1);
     let some_bytes: Bytes = (0..below(g, 30)).map(|_| u8::arbitrary(g)).collect();
 
     match below(g, 10) {
@@ -218,7 +223,8 @@ fn body(g: &mut Gen, status: &Status) -> Body {
             Body::Append { prev: last, entries, committed: Index(near(g, status.committed.0)), round }
         }
         5 => Body::Appended { matched: index, round },
-        6 => Body::Rejected { prev: index, hint: last, round },
+        6 if bool::arbitrary(g) => Body::Rejected { prev: index, hint: last, round: rejected_round },
+        6 => Body::RejectedWithRanges { prev: index, hint: last, round: rejected_round },
         7 => {
             let part = u32::try_from(below(g, 2)).unwrap();
             Body::Snapshot { last, part, parts: 2, bytes: some_bytes, round }
@@ -226,7 +232,10 @@ fn body(g: &mut Gen, status: &Status) -> Body {
         8 => {
             Body::Forward { incarnation: near(g, 1), sequence: near(g, 2), payloads: vec![some_bytes].into() }
         }
-        _ => Body::Forwarded { incarnation: near(g, 1), sequence: near(g, 2), first: Some(index) },
+        _ if below(g, 8) == 0 => {
+            Body::NotAppended { incarnation, batches: Batches::One(near(g, 2) & (u64::MAX >> 1)) }
+        }
+        _ => Body::Forwarded { incarnation, sequence: near(g, 2), first: Some(index) },
     }
 }
 

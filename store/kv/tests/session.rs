@@ -15,7 +15,11 @@ use crate::server::{connect, expect, start};
 
 /// The configurations of three nodes.
 pub(crate) fn configs(folder: &Path) -> Vec<NodeConfig> {
-    let addresses = free_addresses::<3>().map(|address| address.parse().unwrap());
+    configs_of::<3>(folder)
+}
+
+pub(crate) fn configs_of<const NODES: usize>(folder: &Path) -> Vec<NodeConfig> {
+    let addresses = free_addresses::<NODES>().map(|address| address.parse().unwrap());
     let peers: BTreeMap<_, _> = (1..).map(NodeId).zip(addresses).collect();
     let config = |node: NodeId| {
         let identity = Identity { cluster: "test".to_owned(), node };

@@ -115,7 +115,7 @@ impl Protocol for Caller {
         NodeId(address.first().copied().unwrap_or(0).into())
     }
 
-    fn on_receive(&mut self, message: &Message) {
+    fn on_receive(&mut self, _: NodeId, message: &Message) {
         check_encoding(message, message.bytes_bound());
     }
 

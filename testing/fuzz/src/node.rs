@@ -37,7 +37,7 @@ pub(crate) trait Protocol {
     }
 
     /// Sees each message before the state machine does.
-    fn on_receive(&mut self, _message: &MessageOf<Self>) {}
+    fn on_receive(&mut self, _: NodeId, _message: &MessageOf<Self>) {}
 
     /// Checks each effect of a step. `durable` is the image of the acknowledged records.
     fn check_effect(&mut self, effect: &EffectOf<Self::Machine>, durable: &ImageOf<Self>);
@@ -112,7 +112,7 @@ impl<P: Protocol> Node<P> {
     }
 
     pub(crate) fn receive(&mut self, now: Time, from: NodeId, message: MessageOf<P>) {
-        self.protocol.on_receive(&message);
+        self.protocol.on_receive(from, &message);
         self.step(now, Input::Receive { from, message });
     }
 

@@ -123,7 +123,7 @@ impl Protocol for Caller {
         event.tag()
     }
 
-    fn on_receive(&mut self, message: &Message) {
+    fn on_receive(&mut self, _: NodeId, message: &Message) {
         check_encoding(message, message.bytes_bound());
         self.received_max = self.received_max.max(message.bytes_bound());
     }

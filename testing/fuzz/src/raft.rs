@@ -1,13 +1,14 @@
 //! Fuzzes a Raft node with arbitrary messages, and its recovery with arbitrary log records.
 
 use core::time::Duration;
+use std::collections::BTreeSet;
 
 use bytes::Bytes;
 use quorate_machine::{
     Durable as _, Effect, EffectOf, Input, Machine as _, NodeId, OutboxOf, Tag, Ticket, Time,
 };
 use quorate_quorum::Voters;
-use quorate_raft::{Command, Config, Event, Image, Index, Message, Raft, Record};
+use quorate_raft::{Command, Config, Event, Image, Index, Message, RaftNode, Record};
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -106,8 +107,14 @@ struct Harness {
 
 impl Harness {
     fn new(config: Config) -> Self {
-        let checks =
-            Checks { config, delivered: Index::ZERO, committed: Index::ZERO, received_max: 0, effects: 0 };
+        let checks = Checks {
+            config,
+            delivered: Index::ZERO,
+            committed: Index::ZERO,
+            received_max: 0,
+            senders: BTreeSet::new(),
+            effects: 0,
+        };
         Self { node: Node::new(ID, checks, SEED, START), now: START }
     }
 
@@ -135,7 +142,7 @@ impl Harness {
                 Err(payloads) => self.submit(Command::ProposeAll(payloads)),
             },
             Happening::Read => self.submit(Command::Read),
-            Happening::Compact(upto, parts) => self.submit(Command::Compact { upto, parts }),
+            Happening::Compact(upto, chunks) => self.submit(Command::CompactChunks { upto, chunks }),
             Happening::Crash(lost) => self.node.crash(self.now, usize::from(lost)),
         }
     }
@@ -153,34 +160,41 @@ struct Checks {
     /// The limit for the size of sent messages, from the largest one received: received entries may be sent
     /// again.
     received_max: usize,
+    /// The nodes that have sent a message.
+    senders: BTreeSet<NodeId>,
     /// The number of effects of the current step.
     effects: usize,
 }
 
 impl Protocol for Checks {
-    type Machine = Raft;
+    type Machine = RaftNode;
 
-    fn start(&mut self, image: Image, _: u64, now: Time) -> Raft {
+    fn start(&mut self, image: Image, _: u64, now: Time) -> RaftNode {
         self.delivered = Index::ZERO;
         self.committed = Index::ZERO;
-        Raft::recover(self.config.clone(), image, SEED, now).expect("an image of its own records")
+        RaftNode::recover(self.config.clone().into(), image, SEED, now).expect("an image of its own records")
     }
 
     fn tag_of(event: &Event) -> Option<Tag> {
         event.tag()
     }
 
-    fn on_receive(&mut self, message: &Message) {
+    fn on_receive(&mut self, from: NodeId, message: &Message) {
+        self.senders.insert(from);
         check_encoding(message, message.bytes_bound());
         self.received_max = self.received_max.max(message.bytes_bound());
     }
 
-    fn check_effect(&mut self, effect: &EffectOf<Raft>, _: &Image) {
+    fn check_effect(&mut self, effect: &EffectOf<RaftNode>, _: &Image) {
         self.effects += 1;
         let limit = self.config.batch_bytes_max.max(self.received_max);
         match effect {
             Effect::Send { to, message } => {
-                assert!(self.config.voters.contains(*to), "{message:?} for {to}");
+                // An unknown sender may be a member according to entries that this node lacks.
+                assert!(
+                    self.config.voters.contains(*to) || self.senders.contains(to),
+                    "{message:?} for {to}"
+                );
                 check_encoding(message, message.bytes_bound());
                 assert!(message.bytes_bound() <= limit, "{message:?} is over {limit}");
             }
@@ -200,7 +214,7 @@ impl Protocol for Checks {
         }
     }
 
-    fn check_state(&mut self, raft: &Raft, _: &Image) {
+    fn check_state(&mut self, raft: &RaftNode, _: &Image) {
         assert!(self.effects <= self.effects_max(), "{} effects in one step", self.effects);
         self.effects = 0;
 
@@ -236,21 +250,23 @@ pub fn records(data: &[u8]) {
     let mut image = Image::default();
     for record in values::<Record>(rest) {
         check_encoding(&record, record.bytes_bound());
-        if Raft::absorb(&mut image, record).is_err() {
+        if RaftNode::absorb(&mut image, record).is_err() {
             return; // after an error, the image is not used
         }
     }
 
-    let Ok(mut raft) = Raft::recover(config(*choice, ID), image.clone(), SEED, START) else { return };
+    let Ok(mut raft) = RaftNode::recover(config(*choice, ID).into(), image.clone(), SEED, START) else {
+        return;
+    };
     assert_eq!(fold_of_checkpoint(&raft), image, "the recovered node differs from its image");
 
-    let mut out = OutboxOf::<Raft>::new();
+    let mut out = OutboxOf::<RaftNode>::new();
     for _ in 0..8 {
         let due = raft.deadline().unwrap_or(START);
         raft.step(due, Input::Wake, &mut out);
         for effect in out.drain() {
             if let Effect::Persist { record, .. } = effect {
-                Raft::absorb(&mut image, record).expect("its own records fold");
+                RaftNode::absorb(&mut image, record).expect("its own records fold");
             }
         }
 

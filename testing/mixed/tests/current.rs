@@ -28,6 +28,14 @@ pub fn describe(protocol: Protocol, bytes: &[u8]) -> Description {
         return paxos::describe(bytes);
     }
 
-    // The current code has the release's type of message.
-    crate::released::describe(protocol, bytes)
+    let quorate_raft::Message { term, body } = driver::decode(bytes);
+    Description { header: format!("{term:?}"), body: format!("{body:?}") }
+}
+
+/// A cluster with fixed voters stands for one under `on_leader`.
+fn prepare_raft(mut node: raft_node::RaftNode, start: &Start) -> raft_node::RaftNode {
+    if start.settings.protocol == Protocol::FixedRaft {
+        node.leave_members_unrecorded();
+    }
+    node
 }

@@ -32,3 +32,7 @@ pub fn describe(protocol: Protocol, bytes: &[u8]) -> Description {
         Protocol::Paxos => names::paxos(&driver::decode(bytes)),
     }
 }
+
+const fn prepare_raft(node: raft_node::RaftNode, _: &Start) -> raft_node::RaftNode {
+    node
+}

@@ -4,7 +4,7 @@
 use std::path::Path;
 
 use quorate_journal::{Bytes, Folder, Identity, Inbox, Limits, NodeId, Output, Runner, Tag};
-use quorate_raft::{Command, Config, Event, Raft, Voters};
+use quorate_raft::{Command, Config, Event, RaftNode, Voters};
 use tokio::task::spawn_blocking;
 
 use crate::running::{copy, soon};
@@ -15,7 +15,7 @@ async fn append(data: &Path, line: &'static str) -> Vec<Bytes> {
     let identity = Identity { cluster: "runner".into(), node: NodeId(1) };
     let folder = Folder::open_for(&data.join("1"), identity, &[NodeId(1)].into()).unwrap();
     let config = Config::new(NodeId(1), Voters::majority([NodeId(1)]).unwrap());
-    let mut node: Runner<Raft> = Runner::open(folder, config, Limits::default()).unwrap();
+    let mut node: Runner<RaftNode> = Runner::open(folder, config.into(), Limits::default()).unwrap();
     let recovery = node.recovery();
     assert!(recovery.checkpoint_records > 0, "{recovery:?}");
     assert_eq!(recovery.torn_bytes, 0, "{recovery:?}");
@@ -41,7 +41,7 @@ async fn append(data: &Path, line: &'static str) -> Vec<Bytes> {
 }
 
 /// Stops the runner if the test fails, since the runtime waits for its thread.
-struct StopOnDrop(Inbox<Raft>);
+struct StopOnDrop(Inbox<RaftNode>);
 
 impl Drop for StopOnDrop {
     fn drop(&mut self) {

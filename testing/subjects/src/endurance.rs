@@ -25,12 +25,9 @@ macro_rules! shared_methods {
                 }
                 Event::Restore { snapshot } => Meaning::Restore(snapshot.parts()[0].clone()),
                 Event::Proposed { tag, .. } => Meaning::Proposed(*tag),
-                Event::Readable { tag, .. }
-                | Event::Compacted { tag, .. }
-                | Event::Refused { tag, .. }
-                | Event::Unknown { tag } => Meaning::Ended(*tag),
+                Event::SnapshotNeeded { .. } => Meaning::SnapshotNeeded,
                 Event::Role { role: Role::Leader, .. } => Meaning::Leads,
-                _ => Meaning::Other,
+                _ => event.tag().map_or(Meaning::Other, Meaning::Ended),
             }
         }
 
@@ -54,7 +51,7 @@ mod server;
 use core::{fmt::Debug, marker::PhantomData, time::Duration};
 
 use bytes::Bytes;
-use quorate_machine::{Durable, EffectOf, NodeId, OutboxOf, Rng, Tag, Time};
+use quorate_machine::{Durable, NodeId, Rng, Tag, Time};
 use quorate_sim::{
     Bandwidth, Bounds, Endurance, Invariant, Marks, NodeSet, Plan, Step, Subject, View, generate,
 };
@@ -94,12 +91,8 @@ pub trait Log:
 
     fn compaction(upto: u64, chunks: Vec<Bytes>) -> Self::Command;
 
-    /// Asks for [`JOINING`] to become a voter, if it is time for that. Events answer with this tag, if at
-    /// all.
-    fn add_voter(&mut self, now: Time, tag: Tag, out: &mut OutboxOf<Self>);
-
-    /// Whether to take a snapshot, after a step with these effects.
-    fn wants_snapshot(&self, effects: &[EffectOf<Self>]) -> bool;
+    /// The command that makes [`JOINING`] a voter, if it is time for that.
+    fn add_voter(&self) -> Option<Self::Command>;
 
     fn progress(&self) -> Progress;
 
@@ -148,6 +141,8 @@ pub enum Meaning {
     Proposed(Tag),
     /// Any other outcome of a command.
     Ended(Tag),
+    /// The log asks for a snapshot.
+    SnapshotNeeded,
     /// The node has become the leader.
     Leads,
     Other,

@@ -27,7 +27,7 @@ use core::time::Duration;
 
 use quorate_machine::NodeId;
 use quorate_quorum::Voters;
-use quorate_raft::{Config, Index, Raft};
+use quorate_raft::{Config, Index, RaftNode};
 use quorate_sim::{Invariant, Plan, View};
 
 use self::cluster::Protocol;
@@ -37,15 +37,40 @@ use crate::raft_spec::{self, Report, Settings};
 
 /// The interface of the replicated log, for the files that several clusters share.
 mod api {
-    use quorate_machine::NodeId;
+    use bytes::Bytes;
+    use quorate_machine::{NodeId, Tag};
     use quorate_sim::View;
 
     #[cfg(feature = "raft")]
     pub(super) use quorate_raft::Message;
     pub(super) use quorate_raft::{
-        Command, Config, Entry, Event, Image, Index, LogId, Payload, Raft as Log, Record, Refusal, Role,
-        Status, Term,
+        Builder as Setup, Command, Config, Entry, Event, Image, Index, LogId, Payload, RaftNode as Log,
+        Record, Refusal, Role, Status, Term,
     };
+
+    /// What a node with this configuration is recovered from.
+    pub(super) fn setup(config: Config) -> Setup {
+        Setup::from(config)
+    }
+
+    #[cfg(feature = "raft")]
+    pub(super) fn config_of(setup: &Setup) -> Config {
+        let mut copy = None;
+        let _ = setup.clone().configure(|config| copy = Some(config.clone()));
+        copy.expect("the closure is called")
+    }
+
+    /// A state in one chunk is submitted as a whole.
+    pub(super) fn compaction(upto: Index, chunks: Vec<Bytes>) -> Command {
+        match chunks.as_slice() {
+            [state] => Command::Compact { upto, state: state.clone() },
+            _ => Command::CompactChunks { upto, chunks },
+        }
+    }
+
+    pub(super) const fn rejection(event: &Event) -> Option<(Tag, Refusal)> {
+        if let Event::Rejected { tag, error } = event { Some((*tag, error.reason)) } else { None }
+    }
 
     pub(super) fn has_quorum(
         _: &Log,
@@ -53,10 +78,6 @@ mod api {
         is_in: impl Fn(NodeId) -> bool,
     ) -> bool {
         view.nodes().iter().filter(|node| is_in(node.id())).count() > view.nodes().len() / 2
-    }
-
-    pub(super) const fn compaction(upto: Index, parts: Vec<bytes::Bytes>) -> Command {
-        Command::Compact { upto, parts }
     }
 
     pub(super) const fn uses_leases(_: &quorate_sim::Plan) -> bool {
@@ -79,7 +100,7 @@ mod api {
         LogId { term: entry.term, index }
     }
 
-    /// Whether the entry is a membership. This cluster has none.
+    /// Whether the entry is a membership. This cluster has none, because none fits into its chunks.
     pub(super) const fn names_voters(_: &Entry) -> bool {
         false
     }
@@ -96,11 +117,11 @@ pub struct Cluster;
 /// The limit on the chunks of a snapshot, on all nodes.
 const CHUNKS_MAX: u32 = 20;
 
-/// In each interval, an idle node sends a peer a heartbeat, and a query about the membership entries that the
-/// peer supports. The peer sends the two responses.
+/// In each interval, an idle leader sends a peer a heartbeat. If the peer's log has a gap, it responds with a rejection
+/// and the missing range.
 const MESSAGES_PER_HEARTBEAT: u32 = 2;
 
-fn uncommitted_bytes(raft: &Raft) -> usize {
+fn uncommitted_bytes(raft: &RaftNode) -> usize {
     let committed = raft.status().committed;
     let proposals =
         raft.entries().filter(|(index, entry)| *index > committed && entry.payload.data().is_some());
@@ -133,6 +154,7 @@ impl Protocol for Cluster {
             // Enough memory for any state, but not for as many chunks as some nodes split it into.
             snapshot_parts_max: CHUNKS_MAX,
             log_keep_entries: pick(&[0, 1, 5]) as u64,
+            catch_up_bytes_max: pick(&[0, 200, 1_000_000]),
             applied,
             ..Config::new(id, voters(plan))
         }
@@ -151,7 +173,7 @@ impl Protocol for Cluster {
         Some(MESSAGES_PER_HEARTBEAT)
     }
 
-    fn uncommitted_bytes(&self, raft: &Raft, plan: &Plan) -> Option<(usize, usize)> {
+    fn uncommitted_bytes(&self, raft: &RaftNode, plan: &Plan) -> Option<(usize, usize)> {
         Some((uncommitted_bytes(raft), self.configure(NodeId(1), plan, Index::ZERO).log_bytes_max))
     }
 

@@ -13,7 +13,7 @@ use quorate_host::{
     admission::{Environment, FolderId},
 };
 use quorate_machine::{Durable as _, NodeId, Rng, Time};
-use quorate_raft::{Image, Raft, Record, node::Builder};
+use quorate_raft::{Builder, Image, RaftNode, Record};
 
 /// The text files of a directory, with the clock and the randomness of its host.
 #[derive(Debug)]
@@ -99,12 +99,12 @@ impl Directory {
     }
 
     pub(super) fn append(&mut self, record: Record) {
-        Raft::absorb(&mut self.image, record).unwrap();
+        RaftNode::absorb(&mut self.image, record).unwrap();
         self.has_records = true;
     }
 
     /// The Raft node that would start from this directory.
-    pub(super) fn recovered(&self) -> quorate_raft::node::RaftNode {
+    pub(super) fn recovered(&self) -> RaftNode {
         self.builder().start(self.image.clone(), 0, Time::ZERO).unwrap()
     }
 

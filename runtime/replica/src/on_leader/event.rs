@@ -63,7 +63,7 @@ pub enum Event<C, E> {
     /// [`RecordError`](super::RecordError) also stops when its log is full.
     ///
     /// A node also stops if its committed entries conflict with its leader's log, which
-    /// [`Raft::last_ignored`](quorate_raft::Raft::last_ignored) then reports. Keep its write-ahead log.
+    /// [`RaftNode::last_ignored`](quorate_raft::RaftNode::last_ignored) then reports. Keep its write-ahead log.
     Broken,
 }
 

@@ -9,7 +9,7 @@ use quorate_raft::Image;
 use super::options::Options;
 
 /// A state machine whose configuration contains the function that starts it. This lets a simulated cluster
-/// call methods after `recover`, such as `use_leases`. The options say whether it expects checkpoints.
+/// prepare a node's state from its image. The options say whether it expects checkpoints.
 #[derive(Clone, Debug)]
 pub(crate) struct Driven<M>(M);
 

@@ -3,7 +3,7 @@
 use core::{hash::Hasher, time::Duration};
 
 use quorate_machine::{Rng, Time};
-use quorate_raft::{Index, Raft};
+use quorate_raft::{Index, RaftNode};
 use quorate_replica::{
     Config, Response, Seen,
     detached::{Applier, Detached, Done, Job},
@@ -86,15 +86,11 @@ impl Kind for Late {
         self.replay == Replay::Done
     }
 
-    fn use_leases(&mut self, now: Time) {
-        self.inner.use_leases(now);
-    }
-
     fn has_read_by_lease(&self) -> bool {
         self.has_read_by_lease
     }
 
-    fn raft(&self) -> &Raft {
+    fn raft(&self) -> &RaftNode {
         self.inner.raft()
     }
 

@@ -22,7 +22,7 @@ const ELECTED_IN_REPLAY: &str = "was elected while it replayed its log";
 const OWN_STATE: &str = "restarted with a state of its own";
 const ONE_CONTACT: &str = "became a voter with a contact list of one member";
 const TRANSFERRED: &str = "completed a leadership transfer";
-/// Only a detached node has leases.
+/// Only the wrapper of a detached node observes this.
 pub(crate) const BY_LEASE: &str = "answered a read under a lease";
 const REPLAYED: &str = "compacted a long log before its start";
 

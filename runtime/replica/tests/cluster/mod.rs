@@ -17,7 +17,7 @@ use std::collections::BTreeMap;
 use quorate_consistency::spec;
 use quorate_machine::{Durable, NodeId, Rng, Tag, Time};
 use quorate_quorum::Voters;
-use quorate_raft::{Image, Index, Raft, Record};
+use quorate_raft::{Image, Index, RaftNode, Record};
 use quorate_replica::{Change, Command, Config, Event, Replica, Request, Response, Seen, Sessions, replay};
 use quorate_sim::{
     Bounds, Fault, Invariant, Linearizable, Loss, Marks, NodeSet, Plan, PlannedCommand, Step, Subject,
@@ -53,23 +53,6 @@ pub(crate) trait Kind:
     > + Clone
     + 'static
 {
-    fn start(
-        config: Self::Config,
-        options: Options,
-        image: Image,
-        seed: u64,
-        now: Time,
-    ) -> Result<Self, Self::Error> {
-        let mut node = Self::recover(config, image, seed, now)?;
-        if options.uses_leases {
-            node.use_leases(now);
-        }
-        Ok(node)
-    }
-
-    /// Only a detached node has leases.
-    fn use_leases(&mut self, _: Time) {}
-
     /// Only a detached node can replay its log before its first step.
     fn enable_replay_before_start(&mut self) {}
 
@@ -77,12 +60,12 @@ pub(crate) trait Kind:
         false
     }
 
-    /// Whether it has served a lease read.
+    /// Whether it has served a lease read. Only the wrapper of a detached node observes that.
     fn has_read_by_lease(&self) -> bool {
         false
     }
 
-    fn raft(&self) -> &Raft;
+    fn raft(&self) -> &RaftNode;
     fn counters(&self) -> quorate_replica::Counters;
     fn applied(&self) -> Index;
     /// The sum after the last applied entry, if it is known.
@@ -93,7 +76,7 @@ pub(crate) trait Kind:
 }
 
 impl Kind for Node {
-    fn raft(&self) -> &Raft {
+    fn raft(&self) -> &RaftNode {
         self.raft()
     }
 
@@ -183,6 +166,7 @@ impl<K: Kind> Subject for Cluster<K> {
         let contact = 1 + rng.below(initial);
         let known = if id.0 > initial && options.has_one_contact { contact..=contact } else { 1..=initial };
         let mut raft = quorate_raft::Config::new(id, Voters::majority(known.map(NodeId)).unwrap());
+        raft.lease_reads = options.uses_leases;
         options::draw_limits(&mut raft, plan, &mut rng);
         if self.clients == Clients::Reconfiguring {
             raft.snapshot_part_bytes_max = 200; // the members must fit into one chunk
@@ -214,7 +198,7 @@ impl<K: Kind> Subject for Cluster<K> {
                 config.raft.applied = load_own_state(&mut state, &image, seed);
             }
 
-            let mut node = K::start((config, state), options, image, seed, now)?;
+            let mut node = K::recover((config, state), image, seed, now)?;
             if has_large_state {
                 node.enable_replay_before_start();
             }
@@ -349,7 +333,7 @@ fn replacement(rng: &mut Rng) -> Change {
 }
 
 /// No fault of the simulator makes a node log a warning for its operator.
-pub(crate) fn no_warnings<S: Subject + 'static>(raft: fn(&S::Machine) -> &Raft) -> Box<dyn Invariant<S>> {
+pub(crate) fn no_warnings<S: Subject + 'static>(raft: fn(&S::Machine) -> &RaftNode) -> Box<dyn Invariant<S>> {
     invariant("a healthy node needs no operator", move |view: &View<'_, S>, step| {
         let machine = view.node(step.node).and_then(quorate_sim::Node::machine);
         match machine.and_then(|machine| raft(machine).last_ignored()) {

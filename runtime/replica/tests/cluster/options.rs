@@ -19,7 +19,7 @@ const SLOW_REPLAY_STREAM: u64 = 0x66_6974;
 #[derive(Clone, Copy, Debug)]
 #[expect(clippy::struct_excessive_bools, reason = "each is drawn by itself")]
 pub(crate) struct Options {
-    /// The driver calls `Detached::use_leases`.
+    /// The nodes set `raft.lease_reads`.
     pub(crate) uses_leases: bool,
     /// The driver calls `Durable::expect_checkpoints`.
     pub(crate) expects_checkpoints: bool,
@@ -46,7 +46,8 @@ impl Options {
     /// The configuration of a node, in a cluster with `initial` initial members.
     pub(crate) fn raft(self, id: NodeId, initial: u8) -> quorate_raft::Config {
         let known = if id.0 > initial.into() && self.has_one_contact { 1 } else { initial };
-        quorate_raft::Config::new(id, Voters::majority(NodeSet::first(known).iter()).unwrap())
+        let voters = Voters::majority(NodeSet::first(known).iter()).unwrap();
+        quorate_raft::Config { lease_reads: self.uses_leases, ..quorate_raft::Config::new(id, voters) }
     }
 
     fn draw(seed: u64) -> Self {

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use quorate_raft::{Image, Index, LogId, Raft, Term};
+use quorate_raft::{Image, Index, LogId, RaftNode, Term};
 use quorate_replica::{StateMachine as _, read_state, replay, write_state};
 use quorate_sim::{Invariant, Step, StepKind, View};
 
@@ -23,7 +23,7 @@ pub(crate) struct Rescues {
 
 impl Rescues {
     /// Notes the state of a running node.
-    pub(crate) fn observe(&mut self, raft: &Raft, index: Index, sum: i64) -> Result<(), String> {
+    pub(crate) fn observe(&mut self, raft: &RaftNode, index: Index, sum: i64) -> Result<(), String> {
         if index > raft.status().committed {
             return Ok(());
         }

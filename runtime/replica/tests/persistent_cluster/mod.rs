@@ -124,11 +124,7 @@ impl Subject for Cluster {
             }
             let slowest = if cluster == Self::Enduring { 200 } else { 1_000 };
             let pause_max = Duration::from_millis(pick(&mut rng, &[1, slowest]));
-            let mut node = Node::recover((applier, pause_max), image, seed, now)?;
-            if options.uses_leases {
-                node.inner.use_leases(now);
-            }
-            Ok(node)
+            Node::recover((applier, pause_max), image, seed, now)
         };
         (options, Box::new(recover))
     }

@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, path::Path, sync::Arc};
 use quorate_host::begin_from;
 use quorate_journal::{Folder, Journal, Limits, ReadOnlyFolder, restore};
 use quorate_machine::{NodeId, Ticket, Time};
-use quorate_raft::{Index, LogId, Raft, Record, Term};
+use quorate_raft::{Builder, Index, LogId, RaftNode, Record, Term};
 use quorate_replica::snapshot_records;
 use quorate_wire::Postcard;
 
@@ -54,7 +54,7 @@ impl Backup {
     /// log. The node then starts from these files. They are not rewritten, because it may have voted.
     fn is_already_restored(&self, config: &Config, founders: &BTreeSet<NodeId>) -> bool {
         let Ok(Some(folder)) = ReadOnlyFolder::open(&config.data) else { return false };
-        let Ok((disk, _)) = folder.read_image::<Raft, Postcard>() else { return false };
+        let Ok((disk, _)) = folder.read_image::<RaftNode, Postcard>() else { return false };
         *folder.identity() == config.identity()
             && Folder::founders(&config.data).is_ok_and(|found| found.as_ref() == Some(founders))
             && disk.last() == FIRST.index
@@ -73,10 +73,11 @@ pub(crate) fn write_records(
     config: &Config,
     records: impl IntoIterator<Item = Record>,
 ) -> Result<(), BackupError> {
-    let recover = |image| Raft::recover_member(config.replica.raft.clone(), image, 0, Time::ZERO);
+    let recover = |image| Builder::from(config.replica.raft.clone()).start(image, 0, Time::ZERO);
     let mut limits = Limits::default();
     limits.record_bytes_max = limits.record_bytes_max.max(config.host.record_bytes_max);
-    let (_, mut journal, _) = Journal::open::<Raft, Postcard>(Arc::clone(folder), limits, recover, |_| {})?;
+    let (_, mut journal, _) =
+        Journal::open::<RaftNode, Postcard>(Arc::clone(folder), limits, recover, |_| {})?;
 
     for (record, ticket) in records.into_iter().zip(1..) {
         journal.persist::<_, Postcard>(Some(Ticket(ticket)), record)?;

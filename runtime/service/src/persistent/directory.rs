@@ -14,7 +14,7 @@ use std::{
 use quorate_host::{OpenError, begin_from};
 use quorate_journal::{Directory, Folder, FolderError, ReadOnlyFolder, conflict};
 use quorate_machine::NodeId;
-use quorate_raft::{Image, Index, Raft, Record, Term};
+use quorate_raft::{Image, Index, RaftNode, Record, Term};
 use quorate_replica::persistent::{
     DatabaseError, Owner, Persistent, PersistentStateMachine, initialize,
     offline::{check_new, check_replaceable},
@@ -134,7 +134,7 @@ impl<'a> FirstStart<'a> {
         let mut log = Image::default();
         if found.is_none_or(|link| link.state != READY) {
             if let Some(folder) = ReadOnlyFolder::open(&config.data).map_err(OpenError::Folder)? {
-                let (image, _) = folder.read_image::<Raft, Postcard>().map_err(BackupError::Open)?;
+                let (image, _) = folder.read_image::<RaftNode, Postcard>().map_err(BackupError::Open)?;
                 log = image;
             }
         }

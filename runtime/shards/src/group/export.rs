@@ -17,9 +17,15 @@ impl Group {
         self.last_read_tag += 1;
         let tag = Tag(self.last_read_tag);
 
-        let Some(leader) = &mut self.leader else { return };
+        if self.leader.is_none() {
+            return;
+        }
         self.clock.resume();
-        if self.raft.read(self.clock.now(), tag).is_ok() {
+        if !self.submit(tag, quorate_raft::Command::Read) {
+            return;
+        }
+
+        if let Some(leader) = &mut self.leader {
             leader.work.exports.insert(tag, export);
         }
     }

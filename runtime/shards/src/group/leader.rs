@@ -170,16 +170,17 @@ impl Group {
     /// two-phase commit needs the records of a term in order, without gaps, and before those of the next
     /// term.
     pub(super) fn append_proposed(&mut self) {
-        let Some(leader) = &mut self.leader else { return };
-        if self.raft.is_handing_over() {
+        if self.leader.is_none() || self.raft.status().is_transferring {
             return;
         }
 
-        while let Some(entry) = leader.work.proposed.front() {
-            if self.raft.propose(self.clock.now(), Tag(0), entry.clone()).is_err() {
+        while let Some(entry) = self.leader.as_ref().and_then(|leader| leader.work.proposed.front()) {
+            if !self.submit(Tag(0), quorate_raft::Command::Propose(entry.clone())) {
                 return; // the log is full
             }
-            leader.work.proposed.pop_front();
+            if let Some(leader) = &mut self.leader {
+                leader.work.proposed.pop_front();
+            }
         }
     }
 
@@ -222,7 +223,7 @@ impl Group {
         let tag = Tag(self.last_read_tag);
         let Some(work) = self.work() else { return };
         work.reads.insert(tag, read);
-        if self.raft.read(self.clock.now(), tag).is_err() {
+        if !self.submit(tag, quorate_raft::Command::Read) {
             self.on_read_ended(tag, false, out);
         }
     }

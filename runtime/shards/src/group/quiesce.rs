@@ -112,7 +112,7 @@ impl Group {
             && self.replicated.locks.is_empty()
             && self.applied == self.raft.status().last.index
             && self.raft.are_members_settled()
-            && !self.raft.is_handing_over()
+            && !self.raft.status().is_transferring
             && self.are_all_caught_up()
             && self.raft.members().voters().has_quorum(|id| self.view.reaches(Member::from_raft(id).node))
     }

@@ -6,7 +6,7 @@ use std::mem;
 
 use bytes::Bytes;
 use quorate_machine::{NodeId, Tag, Time};
-use quorate_raft::Index;
+use quorate_raft::{Change, Command as RaftCommand, Index};
 use quorate_replica::Unreadable;
 
 use super::{Event, Group, Out};
@@ -67,7 +67,10 @@ impl Group {
         leader.schedule.due_at = now + self.view.config.settings.heartbeat;
         let applied_before = mem::replace(&mut leader.schedule.applied_before, self.applied);
         leader.schedule.barrier = leader.schedule.barrier.max(applied_before);
-        if self.applied < leader.schedule.barrier || leader.has_proposed() || self.raft.is_handing_over() {
+        if self.applied < leader.schedule.barrier
+            || leader.has_proposed()
+            || self.raft.status().is_transferring
+        {
             return Ok(());
         }
 
@@ -206,39 +209,32 @@ impl Group {
         match action {
             Action::Propose(entry) => self.propose(&entry),
             Action::Send(to, request) => out.emit(Event::Request(to, request)),
-            Action::ChangeVoters(voters) => {
-                // If Raft is busy, the next heartbeat tries again.
-                let _started = self.start_membership_change(&voters);
-            }
+            Action::ChangeVoters(voters) => self.start_membership_change(&voters),
             Action::TransferLeadership(successor) => self.transfer_leadership(successor.in_raft()),
         }
     }
 
-    /// Starts a membership change. Returns `None` if Raft is busy with this change or an earlier one.
-    fn start_membership_change(&mut self, voters: &[NodeId]) -> Option<()> {
-        let mut members = self.raft.members().clone();
-        let before = members.target();
+    /// If Raft is busy with this change or an earlier one, the next heartbeat tries again.
+    fn start_membership_change(&mut self, voters: &[NodeId]) {
+        let before = self.raft.members().target();
         if before == voters {
-            return None;
+            return;
         }
 
-        for new in voters {
-            members = members.add(*new, Bytes::new()).ok()?;
-        }
-        for old in before.into_iter().filter(|old| !voters.contains(old)) {
-            members = members.remove(old).ok()?;
-        }
-        self.raft.change(self.clock.now(), Tag(0), members).ok()
+        let added = voters.iter().map(|&id| Change::AddVoter { id, address: Bytes::new() });
+        let removed = before.into_iter().filter(|id| !voters.contains(id)).map(|id| Change::Remove { id });
+        self.submit(Tag(0), RaftCommand::ChangeMembership(added.chain(removed).collect()));
     }
 
     fn transfer_leadership(&mut self, successor: NodeId) {
+        let progress = self.progress_of(successor);
         let Some(leader) = &mut self.leader else { return };
         let Schedule { barrier, next_transfer_at, .. } = &mut leader.schedule;
         let now = self.clock.now();
-        let keeps_up = self.raft.hears(successor) && self.raft.copied_by(successor) >= Some(*barrier);
+        let keeps_up = progress.is_some_and(|peer| peer.is_responsive && peer.matched >= *barrier);
         if keeps_up && (*next_transfer_at <= now || self.view.is_stopping()) {
             *next_transfer_at = now + self.view.config.settings.election_timeout * TRANSFER_INTERVAL_TIMEOUTS;
-            self.raft.hand_over_to(now, successor);
+            self.submit(Tag(0), RaftCommand::TransferLeadership(Some(successor)));
         }
     }
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use quorate_machine::{Durable as _, NodeId};
-use quorate_raft::Raft;
+use quorate_raft::RaftNode;
 use serde::{Deserialize, Serialize};
 
 use super::RecoverError;
@@ -52,7 +52,7 @@ impl Image {
         match record {
             Stored::Raft(group, record) => {
                 let replica = self.replicas.get_mut(&group).ok_or(RecoverError::NoPart(group))?;
-                Raft::absorb(&mut replica.log, record)?;
+                RaftNode::absorb(&mut replica.log, record)?;
             }
             Stored::Started(starts) => self.starts = starts,
             Stored::Created { group, generation, founders } => {

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use quorate_machine::{Durable as _, NodeId, OutboxOf};
-use quorate_raft::Raft;
+use quorate_raft::Builder;
 
 use super::{
     Node, Record, RecoverError,
@@ -91,8 +91,7 @@ impl Node {
     ) -> Result<(), RecoverError> {
         let config = self.view.config.raft(Member { node: self.id, generation }, &founders)?;
         let now = self.throttle.at(self.clock.latest());
-        let mut raft = Raft::recover_member(config, log, self.rng.draw(), now)?;
-        raft.all_follow_changes();
+        let mut raft = Builder::from(config).start(log, self.rng.draw(), now)?;
         if self.expects_checkpoints {
             raft.expect_checkpoints();
         }

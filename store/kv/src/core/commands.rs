@@ -70,7 +70,7 @@ impl Core {
 
     /// An empty write only reports the time, and needs no log entry.
     fn answer_without_entry(&self, tag: Tag, out: &mut OutboxOf<Self>) {
-        if self.raft().conflict().is_some() {
+        if self.raft().status().conflict.is_some() {
             out.emit(Event::Failed { tag, failure: Failure::Conflict });
         } else if self.replica.is_broken() {
             out.emit(Event::Failed { tag, failure: Failure::Broken });

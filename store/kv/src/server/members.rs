@@ -151,8 +151,9 @@ fn describe(core: &Core, known: &BTreeMap<NodeId, Address>) -> String {
     for Member { id, role, progress, is_rejoining, .. } in core.members() {
         let state = if role == MemberRole::Voter { "member" } else { role.as_str() };
         let _ = write!(text, "id={id} state={state} address={}", address_of(NodeId(id), members, known));
-        if let Some(matched) = raft.copied_by(NodeId(id)) {
-            let _ = write!(text, " log={}", matched.0);
+        if let Some(peer) = raft.progress().find(|peer| peer.id == NodeId(id) && peer.last_contact.is_some())
+        {
+            let _ = write!(text, " log={}", peer.matched.0);
         }
         if let Some(progress) = progress {
             let _ =

@@ -39,8 +39,9 @@ impl Replication {
             PeerAddress { host: host.trim_matches(['[', ']']).to_owned(), port: port.to_owned() }
         };
 
-        let responsive = raft.members().addresses().keys().filter(|id| raft.hears(**id));
-        let followers = responsive.filter_map(|id| Some((peer_address(*id), raft.copied_by(*id)?.0)));
+        let mut responsive: Vec<_> = raft.progress().filter(|peer| peer.is_responsive).collect();
+        responsive.sort_by_key(|peer| peer.id);
+        let followers = responsive.into_iter().map(|peer| (peer_address(peer.id), peer.matched.0));
         Self {
             is_leader: status.role == Role::Leader,
             leader: status.leader.map(peer_address),

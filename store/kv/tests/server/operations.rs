@@ -7,6 +7,7 @@ use quorate_kv::{Network, Node, NodeConfig, node::StartError, server::Password};
 use quorate_machine::NodeId;
 
 use super::{any_port, config, connect, expect, page, start};
+use crate::session::configs_of;
 
 #[tokio::test]
 async fn an_invalid_configuration_is_rejected_before_any_file_is_created() {
@@ -99,6 +100,22 @@ async fn wait_for_page(node: &Node, path: &str, text: &str) -> String {
     }
 
     panic!("{path} lacks {text:?}: {found}")
+}
+
+#[tokio::test]
+async fn a_new_store_removes_a_member_that_has_never_run() {
+    let folder = tempfile::tempdir().unwrap();
+    let mut nodes = Vec::new();
+    for config in configs_of::<5>(folder.path()).into_iter().take(3) {
+        nodes.push(Node::start(config).await.unwrap());
+    }
+
+    let mut client = connect(&nodes[0]).await;
+    expect(&mut client, b"SET key value\r\n", b"+OK\r\n").await;
+    expect(&mut client, b"QUORATE MEMBERS REMOVE 5\r\n", b"+OK\r\n").await;
+
+    let error = b"-ERR node 5 is not a member; the members are 1, 2, 3, 4\r\n";
+    expect(&mut client, b"QUORATE MEMBERS REMOVE 5\r\n", error).await;
 }
 
 /// The command for operators needs the password like others, and tools for Redis do not see it.

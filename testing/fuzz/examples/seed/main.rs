@@ -29,7 +29,7 @@ use quorate_kv::{
     command::{self, Request},
 };
 use quorate_machine::{Durable as _, Effect, Input, InputOf, Machine as _, NodeId, OutboxOf, Rng, Tag, Time};
-use quorate_raft::{Command, Event, Image, Index, Raft, Record};
+use quorate_raft::{Command, Event, Image, Index, RaftNode, Record};
 use quorate_sim::{Bounds, generate};
 use quorate_vclock::{
     CausalContext, CausalMessage, DenseClock, Dot, DotRange, HlcStamp, LamportStamp, Siblings, VClock,
@@ -381,13 +381,13 @@ fn run_raft_cluster(seed: u64) -> RaftRun {
     let start = Time::from_nanos(1 << 50);
     for id in ids.iter().copied() {
         let node_seed = 7 + (id.0 + seed) % 7;
-        let raft = Raft::recover(raft::config(choice, id), Image::default(), node_seed, start);
-        nodes.insert(id, (raft.expect("a new node"), OutboxOf::<Raft>::new()));
+        let raft = RaftNode::recover(raft::config(choice, id).into(), Image::default(), node_seed, start);
+        nodes.insert(id, (raft.expect("a new node"), OutboxOf::<RaftNode>::new()));
     }
 
     let mut rng = Rng::new(seed);
     // The future inputs and their nodes, sorted by time and then by `order`, which counts steps and effects.
-    let mut scheduled: BTreeMap<(Time, u64), (NodeId, InputOf<Raft>)> = BTreeMap::new();
+    let mut scheduled: BTreeMap<(Time, u64), (NodeId, InputOf<RaftNode>)> = BTreeMap::new();
     let mut turns: Vec<Turn> = Vec::new();
     let mut records: Vec<Record> = Vec::new();
     let mut now = start;
@@ -450,7 +450,8 @@ fn run_raft_cluster(seed: u64) -> RaftRun {
                 // Take a snapshot after about every third commit.
                 Effect::Emit(Event::Committed { first, entries }) if first.0 % 3 == 0 => {
                     let upto = Index(first.0 + entries.len() as u64 - 1);
-                    let command = Command::Compact { upto, parts: vec![Bytes::from_static(b"state"); 2] };
+                    let command =
+                        Command::CompactChunks { upto, chunks: vec![Bytes::from_static(b"state"); 2] };
                     scheduled.insert((later, order), (id, Input::Submit { tag: Tag(order), command }));
                 }
                 Effect::Emit(_) => {}
@@ -471,7 +472,7 @@ fn run_raft_cluster(seed: u64) -> RaftRun {
 }
 
 /// Converts an input of a node to the form that the target reads.
-fn happening(input: &InputOf<Raft>) -> Happening {
+fn happening(input: &InputOf<RaftNode>) -> Happening {
     match input.clone() {
         Input::Receive { from, message } => {
             Happening::Receive { from: u8::try_from(from.0).unwrap_or(0), message }
@@ -482,7 +483,8 @@ fn happening(input: &InputOf<Raft>) -> Happening {
             Command::Propose(payload) => Happening::Propose(vec![payload]),
             Command::ProposeAll(payloads) => Happening::Propose(payloads),
             Command::Read => Happening::Read,
-            Command::Compact { upto, parts } => Happening::Compact(upto, parts),
+            Command::CompactChunks { upto, chunks } => Happening::Compact(upto, chunks),
+            other => unreachable!("the cluster never submits {other:?}"),
         },
     }
 }

@@ -21,7 +21,8 @@ impl Adapter for RaftNode {
         if let Some(stamp) = start.rejoin_stamp {
             builder = builder.rejoin(stamp);
         }
-        builder.start(image, seed, now).expect("the node must start")
+        let node = builder.start(image, seed, now).expect("the node must start");
+        super::prepare_raft(node, start)
     }
 
     fn command(&mut self, _: Time, _: Tag, request: Request) -> Option<Command> {

@@ -5,7 +5,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use quorate_machine::{NodeId, Time};
 use quorate_quorum::Voters;
-use quorate_raft::{Body, Command, Config, Entry, Event, Index, Message, Raft, Role, Status};
+use quorate_raft::{Body, Builder, Command, Config, Entry, Event, Index, Message, RaftNode, Role, Status};
 
 use crate::{
     clients::{ClientRequest, Clients, REQUESTS},
@@ -24,34 +24,37 @@ pub(crate) struct RaftDemo {
 }
 
 impl Demo for RaftDemo {
-    type Machine = Raft;
+    type Machine = RaftNode;
 
     const TITLE: &'static str = "Raft: a linearizable replicated log";
     const GUARANTEE: &'static str =
         "A write is committed once a majority has it on disk, so a minority is unavailable.";
     const REQUESTS: &'static [&'static str] = REQUESTS;
 
-    fn config(id: NodeId, nodes: &[NodeId]) -> Option<Config> {
+    fn config(id: NodeId, nodes: &[NodeId]) -> Option<Builder> {
         let voters = Voters::majority(nodes.iter().copied()).ok()?;
-        Some(Config {
+        let config = Config {
             election_timeout: ELECTION_TIMEOUT,
             outcome_timeout: Duration::from_millis(400),
+            // No membership fits into such a chunk, so the log has only the entries that the paper describes.
+            snapshot_part_bytes_max: 32,
             ..Config::new(id, voters)
-        })
+        };
+        Some(config.into())
     }
 
-    fn fix_election_timeout(raft: &mut Raft, now: Time, timeout: Duration) {
+    fn fix_election_timeout(raft: &mut RaftNode, now: Time, timeout: Duration) {
         raft.fix_election_timeout(now, timeout);
     }
 
-    fn on_request(&mut self, request: &str, context: &mut Context<'_, Raft>) {
+    fn on_request(&mut self, request: &str, context: &mut Context<'_, RaftNode>) {
         self.clients.send(request, context, |request| match request {
             ClientRequest::Write(value) => Command::Propose(Bytes::from(value.clone())),
             ClientRequest::Read => Command::Read,
         });
     }
 
-    fn on_event(&mut self, event: Event, context: &mut Context<'_, Raft>) {
+    fn on_event(&mut self, event: Event, context: &mut Context<'_, RaftNode>) {
         let id = context.node;
         let describe_request = |tag| match self.clients.pending_request(tag) {
             Some(ClientRequest::Write(value)) => format!("the write of {value}"),
@@ -69,8 +72,9 @@ impl Demo for RaftDemo {
                 let text = format!("{id} returns {shown}, after a majority confirmed the leader.");
                 self.clients.complete_read(tag, value, context, text);
             }
-            Event::Refused { tag, refusal, command } => {
-                let effect = if command == Command::Read { "" } else { " It has no effect." };
+            Event::Rejected { tag, error } => {
+                let refusal = error.reason;
+                let effect = if error.command == Command::Read { "" } else { " It has no effect." };
                 let text = format!("{id} rejects {}: {refusal}.{effect}", describe_request(tag));
                 self.clients.reject(tag, context, text);
             }
@@ -78,15 +82,12 @@ impl Demo for RaftDemo {
                 let text = format!("{id} times out: the outcome of {} is unknown.", describe_request(tag));
                 self.clients.mark_unknown(tag, context, text);
             }
-            Event::Committed { .. }
-            | Event::Restore { .. }
-            | Event::Compacted { .. }
-            | Event::Role { .. } => {}
+            _ => {}
         }
     }
 
     /// Reports the election restriction: no node votes for one whose log is less up to date.
-    fn after_step(&mut self, context: &mut Context<'_, Raft>) {
+    fn after_step(&mut self, context: &mut Context<'_, RaftNode>) {
         let id = context.node;
         let world = &*context.world;
         // A log is more up to date if the term and then the index of its last entry are greater.
@@ -111,7 +112,7 @@ impl Demo for RaftDemo {
         }
     }
 
-    fn on_crash(&mut self, context: &mut Context<'_, Raft>) {
+    fn on_crash(&mut self, context: &mut Context<'_, RaftNode>) {
         self.clients.crash(context);
     }
 
@@ -119,7 +120,7 @@ impl Demo for RaftDemo {
         Some(Figure::Logs)
     }
 
-    fn view(&self, _: NodeId, raft: &Raft) -> NodeView {
+    fn view(&self, _: NodeId, raft: &RaftNode) -> NodeView {
         let Status { role, term, delivered, durable, .. } = raft.status();
 
         // Only the end of a long log is shown.
@@ -161,7 +162,7 @@ impl Demo for RaftDemo {
             Body::Appended { matched, .. } => {
                 (MessageKind::Accept, format!("The log matches up to entry {matched}."))
             }
-            Body::Rejected { .. } => {
+            Body::Rejected { .. } | Body::RejectedWithRanges { .. } => {
                 (MessageKind::Reject, "AppendEntries rejected: the logs do not match.".to_owned())
             }
             Body::Commit { committed } => {
@@ -175,20 +176,19 @@ impl Demo for RaftDemo {
                 (MessageKind::Accept, "The forwarded write is in the leader's log.".to_owned())
             }
             Body::AskRead { .. } => (MessageKind::Request, "ReadIndex request.".to_owned()),
-            // No read has such a number, and the only such notice in these clusters reports a missing range.
-            Body::AnsweredRead { sequence, .. } if *sequence > u64::MAX / 2 => {
-                (MessageKind::Request, "Request for missing entries.".to_owned())
-            }
+            Body::MissingRange { .. } => (MessageKind::Request, "Request for missing entries.".to_owned()),
             Body::AnsweredRead { index, .. } => (MessageKind::Accept, format!("The read index is {index}.")),
             Body::Nudge => (MessageKind::Reject, format!("Rejected: the current term is {term}.")),
             Body::Snapshot { .. } | Body::Received { .. } => {
                 (MessageKind::Background, "Snapshot transfer.".to_owned())
             }
+            // These clusters have no leadership transfers, membership changes or lost disks.
+            other => (MessageKind::Background, format!("{other:?}")),
         };
         Label::new(kind, text)
     }
 
-    fn describe_step(&self, id: NodeId, before: &Raft, after: &Raft) -> Vec<(Importance, String)> {
+    fn describe_step(&self, id: NodeId, before: &RaftNode, after: &RaftNode) -> Vec<(Importance, String)> {
         let old = before.status();
         let new = after.status();
         let new_leader = new.leader.filter(|leader| old.leader != Some(*leader) && *leader != id);
@@ -258,7 +258,7 @@ fn describe_role_change(old: &Status, new: &Status) -> Option<String> {
 }
 
 /// The latest committed value on this node.
-fn latest_value(raft: &Raft) -> Option<String> {
+fn latest_value(raft: &RaftNode) -> Option<String> {
     let delivered = raft.status().delivered;
     values(raft.entries().take_while(|(index, _)| *index <= delivered)).last()
 }

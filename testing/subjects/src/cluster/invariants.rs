@@ -141,9 +141,6 @@ impl Invariant<Cluster> for ReadsAreCurrent {
                     self.acknowledged = self.acknowledged.max(at.index);
                     self.floor.remove(tag);
                 }
-                Event::Refused { tag, .. } | Event::Unknown { tag } | Event::Compacted { tag, .. } => {
-                    self.floor.remove(tag);
-                }
                 Event::Readable { tag, index } => {
                     let floor = self.floor.remove(tag).unwrap_or_default();
                     if *index < floor || applied < floor {
@@ -151,7 +148,11 @@ impl Invariant<Cluster> for ReadsAreCurrent {
                         return Err(format!("{tag:?} at {node} sees {index:?} ({applied:?}), not {floor:?}"));
                     }
                 }
-                _ => {}
+                other => {
+                    if let Some(tag) = other.tag() {
+                        self.floor.remove(&tag);
+                    }
+                }
             }
         }
 

@@ -14,7 +14,7 @@ use quorate_sim::{
 use super::{
     super::{
         Cluster,
-        api::{Command, Config, Event, Log, Message},
+        api::{Command, Config, Event, Log, Message, Setup, config_of, setup},
         draw::{self, Scene},
         samples,
     },
@@ -40,12 +40,10 @@ impl Scripted for Cluster {
         250
     }
 
-    fn bad_configs(&self, id: NodeId) -> Vec<Config> {
+    fn bad_configs(&self, id: NodeId) -> Vec<Setup> {
         let voters = Voters::majority([1, 2, 3].map(NodeId)).expect("distinct ids");
-        let other_voters = Voters::majority([id.0 + 1, id.0 + 2].map(NodeId)).expect("distinct ids");
         let with = variants_of(Config::new(id, voters));
         let common = [
-            Config::new(id, other_voters),
             with(|config| config.heartbeat = Duration::ZERO),
             with(|config| config.heartbeat = config.election_timeout),
             with(|config| config.batch_bytes_max = config.proposal_bytes_max),
@@ -60,7 +58,7 @@ impl Scripted for Cluster {
             with(|config| config.snapshot_part_bytes_max = 0),
             with(|config| config.snapshot_parts_max = 0),
         ];
-        common.into_iter().chain(BAD_SETTINGS.iter().copied().map(with)).collect()
+        common.into_iter().chain(BAD_SETTINGS.iter().copied().map(with)).map(setup).collect()
     }
 
     fn names(&self) -> Option<Names<Self>> {
@@ -77,15 +75,16 @@ impl Scripted for Cluster {
 
     /// A node holds its log, two snapshots and a third that it is receiving, and the commands that wait or
     /// are forwarded.
-    fn state_bytes_max(&self, config: &Config) -> Option<usize> {
+    fn state_bytes_max(&self, setup: &Setup) -> Option<usize> {
+        let config = config_of(setup);
         let parts = usize::try_from(config.snapshot_parts_max).ok()?;
         let snapshots = 3 * parts * (config.snapshot_part_bytes_max + CHUNK_OVERHEAD_BYTES);
         let commands = config.outstanding_max * (config.proposal_bytes_max + COMMAND_OVERHEAD_BYTES);
         Some(FIXED_BYTES + LOG_FACTOR * config.log_bytes_max + snapshots + commands)
     }
 
-    fn some_config(&self, g: &mut Gen, id: NodeId, plan: &Plan) -> Option<Config> {
-        Some(draw::config(g, id, plan))
+    fn some_config(&self, g: &mut Gen, id: NodeId, plan: &Plan) -> Option<Setup> {
+        Some(setup(draw::config(g, id, plan)))
     }
 
     /// Nodes of different versions exchange messages, and new versions read the WALs of old ones.

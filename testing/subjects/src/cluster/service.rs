@@ -9,7 +9,7 @@ use quorate_sim::{Answers, App, Call};
 
 use super::{
     Cluster, Protocol,
-    api::{Command, Entry, Event, Index, Log, Refusal, compaction, names_voters, number, term_of},
+    api::{Command, Entry, Event, Index, Log, Refusal, compaction, names_voters, number, rejection, term_of},
 };
 use crate::{observe::extend_hash, plans::ELECTION_TIMEOUT};
 
@@ -72,6 +72,7 @@ pub(super) enum Snapshots {
 
 /// One node's replica of the register, in memory or on the application's own disk.
 #[derive(Clone, Debug, Hash)]
+#[expect(clippy::struct_excessive_bools, reason = "the flags are independent")]
 pub struct Service {
     pub value: u64,
     pub applied: Index,
@@ -84,6 +85,8 @@ pub struct Service {
     chunk_bytes: usize,
     /// The last index in the latest snapshot.
     snapshot_at: Index,
+    /// Whether the log has asked for a newer snapshot.
+    is_snapshot_requested: bool,
     /// Whether it has noticed that the log is full, and will take a snapshot.
     is_snapshot_scheduled: bool,
     /// Whether the register survives a crash. Otherwise it is rebuilt from the log.
@@ -123,6 +126,7 @@ impl Service {
             snapshots,
             chunk_bytes,
             snapshot_at: Index::ZERO,
+            is_snapshot_requested: false,
             is_snapshot_scheduled: false,
             has_disk,
             knows_voters: false,
@@ -187,6 +191,7 @@ impl Service {
 
     fn snapshot(&mut self) -> Command {
         self.snapshot_at = self.applied;
+        self.is_snapshot_requested = false;
         let mut state = BytesMut::new();
         for field in [self.value, self.applied.0, self.chain] {
             state.put_u64(field);
@@ -229,6 +234,7 @@ impl App<Log> for Service {
                 self.applied = Index(state.get_u64());
                 self.chain = state.get_u64();
                 assert_eq!(self.applied, snapshot.last.index, "a snapshot holds what it says");
+                self.is_snapshot_requested = false;
                 self.snapshot_at = self.applied;
             }
             Event::Proposed { tag, .. } => {
@@ -241,12 +247,7 @@ impl App<Log> for Service {
                     answers.ok(client, Call::answered(op, RegisterRet::Value(self.value)));
                 }
             }
-            Event::Refused { tag, refusal, .. } => {
-                assert!(!matches!(refusal, Refusal::Empty | Refusal::TooLarge { .. }), "{refusal}");
-                for (client, op) in self.complete(*tag) {
-                    answers.fail(client, Call::asked(op));
-                }
-            }
+            Event::SnapshotNeeded { .. } => self.is_snapshot_requested = true,
             Event::Unknown { tag } => {
                 for (client, op) in self.complete(*tag) {
                     answers.info(client, Call::asked(op));
@@ -254,13 +255,22 @@ impl App<Log> for Service {
             }
             _ => {}
         }
+
+        if let Some((tag, refusal)) = rejection(event) {
+            assert!(!matches!(refusal, Refusal::Empty | Refusal::TooLarge { .. }), "{refusal}");
+            for (client, op) in self.complete(tag) {
+                answers.fail(client, Call::asked(op));
+            }
+        }
+        if let Some(command) = Cluster::correct(event) {
+            answers.submit(command);
+        }
         self.react(event, answers);
     }
 
     /// Compacts a full log, but slowly, so that the protocol must also work while its log is full.
     fn after_step(&mut self, log: &Log, answers: &mut Answers<'_, Command, Op>) {
-        let can_compact = || log.status().snapshot.index < log.status().delivered;
-        if log.needs_snapshot() && can_compact() && !self.is_snapshot_scheduled {
+        if log.needs_snapshot() && self.is_snapshot_requested && !self.is_snapshot_scheduled {
             self.is_snapshot_scheduled = true;
             answers.later(2 * ELECTION_TIMEOUT, 0);
         }
@@ -275,6 +285,7 @@ impl App<Log> for Service {
     fn on_crash(&mut self) {
         if self.has_disk {
             self.pending.clear();
+            self.is_snapshot_requested = false;
             self.is_snapshot_scheduled = false;
         } else {
             let Self { knows_voters, reactions, disks_lost, .. } = *self;

@@ -1,5 +1,5 @@
 use bytes::Bytes;
-use quorate_machine::{Durable, Effect, EffectOf, Input, InputOf, Machine as _, NodeId, OutboxOf, Tag, Time};
+use quorate_machine::{Durable, Effect, Input, InputOf, NodeId, Time};
 use quorate_paxos::log::{
     Command, Config, Event, Image, Index, Log as Paxos, Message, Record, RecoverError, Role,
 };
@@ -35,16 +35,12 @@ impl Log for Paxos {
         Command::Compact { upto: Index(upto), state: chunks.concat().into() }
     }
 
-    fn wants_snapshot(&self, effects: &[EffectOf<Self>]) -> bool {
-        effects.iter().any(|effect| matches!(effect, Effect::Emit(Event::SnapshotNeeded { .. })))
-    }
-
-    fn add_voter(&mut self, now: Time, tag: Tag, out: &mut OutboxOf<Self>) {
-        if !self.voters().contains(JOINING) {
-            let voters = Voters::majority([NodeId(1), NodeId(2), NodeId(3), JOINING]).expect("distinct ids");
-            // If it is rejected, the next request tries again.
-            self.step(now, Input::Submit { tag, command: Command::ChangeVoters(voters) }, out);
+    fn add_voter(&self) -> Option<Command> {
+        if self.voters().contains(JOINING) {
+            return None;
         }
+        let voters = Voters::majority([NodeId(1), NodeId(2), NodeId(3), JOINING]).expect("distinct ids");
+        Some(Command::ChangeVoters(voters))
     }
 
     fn progress(&self) -> Progress {

@@ -1,7 +1,9 @@
 use bytes::Bytes;
-use quorate_machine::{EffectOf, NodeId, OutboxOf, Tag, Time};
+use quorate_machine::{NodeId, Time};
 use quorate_quorum::Voters;
-use quorate_raft::{Command, Config, Event, Image, Index, Message, Raft, Record, RecoverError, Role};
+use quorate_raft::{
+    Builder, Change, Command, Config, Event, Image, Index, Message, RaftNode, Record, RecoverError, Role,
+};
 use quorate_sim::{Invariant, Plan};
 
 use super::{
@@ -14,7 +16,7 @@ const fn uses_leases(settings: &Settings) -> bool {
     settings.options & 1 == 1
 }
 
-impl Log for Raft {
+impl Log for RaftNode {
     shared_methods!();
 
     fn start(settings: &Settings, image: Image, seed: u64, now: Time) -> Result<Self, RecoverError> {
@@ -27,34 +29,22 @@ impl Log for Raft {
             batch_bytes_max: BATCH_BYTES_MAX,
             inflight_bytes_max: INFLIGHT_BYTES_MAX,
             inflight_messages_max: 16,
+            lease_reads: uses_leases(settings),
             ..Config::new(settings.id, voters)
         };
 
-        let mut raft = Self::recover_member(config, image, seed, now)?;
-        if uses_leases(settings) {
-            raft.use_leases(now);
+        Builder::from(config).start(image, seed, now)
+    }
+
+    fn compaction(upto: u64, chunks: Vec<Bytes>) -> Command {
+        Command::CompactChunks { upto: Index(upto), chunks }
+    }
+
+    fn add_voter(&self) -> Option<Command> {
+        if self.role() != Role::Leader || self.members().target().contains(&JOINING) {
+            return None;
         }
-
-        // Declare that all members support membership changes. Otherwise the leader would wait for each to
-        // say so, and a member that is broken from the beginning would block the first change.
-        raft.all_follow_changes();
-        Ok(raft)
-    }
-
-    fn compaction(upto: u64, parts: Vec<Bytes>) -> Command {
-        Command::Compact { upto: Index(upto), parts }
-    }
-
-    fn wants_snapshot(&self, _: &[EffectOf<Self>]) -> bool {
-        self.should_compact()
-    }
-
-    fn add_voter(&mut self, now: Time, tag: Tag, _: &mut OutboxOf<Self>) {
-        if self.role() == Role::Leader && !self.members().target().contains(&JOINING) {
-            let members = self.members().clone().add(JOINING, "").expect("few members");
-            // If it is rejected, the next request tries again.
-            let _ = self.change(now, tag, members);
-        }
+        Some(Command::ChangeMembership(vec![Change::AddVoter { id: JOINING, address: Bytes::new() }]))
     }
 
     fn progress(&self) -> Progress {

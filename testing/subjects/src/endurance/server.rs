@@ -21,8 +21,8 @@ pub struct Server<L> {
     /// A hash over all applied writes in order.
     pub chain: u64,
     pub state_bytes: usize,
-    /// Whether a snapshot of this server is being written.
-    is_compacting: bool,
+    /// Whether the log has asked for a snapshot in this step.
+    is_snapshot_needed: bool,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -61,7 +61,7 @@ impl<L: Log> Server<L> {
                 self.applied = state.get_u64();
                 self.chain = state.get_u64();
             }
-            Meaning::Ended(INTERNAL_TAG) => self.is_compacting = false,
+            Meaning::SnapshotNeeded => self.is_snapshot_needed = true,
             _ => {}
         }
     }
@@ -80,7 +80,6 @@ impl<L: Log> Machine for Server<L> {
     type Event = L::Event;
 
     fn step(&mut self, now: Time, input: InputOf<Self>, out: &mut OutboxOf<Self>) {
-        let before = out.len();
         let input = match input {
             Input::Receive { from, message } => Input::Receive { from, message },
             Input::Persisted(ticket) => Input::Persisted(ticket),
@@ -91,16 +90,17 @@ impl<L: Log> Machine for Server<L> {
                 Input::Submit { tag, command: L::proposal(payload.into()) }
             }
             Input::Submit { tag, command } => {
-                if matches!(command, Request::Join) {
-                    self.log.add_voter(now, INTERNAL_TAG, out);
+                if let (Request::Join, Some(command)) = (command, self.log.add_voter()) {
+                    // If it is rejected, the next request tries again.
+                    self.feed(now, Input::Submit { tag: INTERNAL_TAG, command }, out);
                 }
                 Input::Submit { tag, command: L::linearizable_read() }
             }
         };
 
         self.feed(now, input, out);
-        if !self.is_compacting && self.log.wants_snapshot(&out.effects()[before..]) {
-            self.is_compacting = true;
+        if self.is_snapshot_needed {
+            self.is_snapshot_needed = false;
             self.feed(now, Input::Submit { tag: INTERNAL_TAG, command: self.snapshot() }, out);
         }
     }
@@ -129,7 +129,7 @@ impl<L: Log> Durable for Server<L> {
         if settings.has_checkpoints {
             log.expect_checkpoints();
         }
-        Ok(Self { log, applied: 0, chain: 0, state_bytes: settings.state_bytes, is_compacting: false })
+        Ok(Self { log, applied: 0, chain: 0, state_bytes: settings.state_bytes, is_snapshot_needed: false })
     }
 
     fn checkpoint(&self, record: &mut dyn FnMut(L::Record)) {

@@ -34,7 +34,7 @@ pub use crate::plans::{self, DISK_TIMEOUT, ELECTION_TIMEOUT, HEARTBEAT};
 
 /// The interface of the replicated log, for the files that several clusters share.
 mod api {
-    use quorate_machine::NodeId;
+    use quorate_machine::{NodeId, Tag};
     #[cfg(feature = "paxos")]
     pub(super) use quorate_paxos::log::Message;
     pub(super) use quorate_paxos::{
@@ -51,6 +51,22 @@ mod api {
         is_in: impl Fn(NodeId) -> bool,
     ) -> bool {
         log.voters().has_quorum(is_in)
+    }
+
+    /// What a node is recovered from.
+    pub(super) type Setup = Config;
+
+    pub(super) const fn setup(config: Config) -> Setup {
+        config
+    }
+
+    #[cfg(feature = "paxos")]
+    pub(super) fn config_of(setup: &Setup) -> Config {
+        setup.clone()
+    }
+
+    pub(super) const fn rejection(event: &Event) -> Option<(Tag, Refusal)> {
+        if let Event::Refused { tag, refusal, .. } = event { Some((*tag, *refusal)) } else { None }
     }
 
     /// The log splits the state again, into chunks of the same size.

@@ -4,7 +4,8 @@ use quickcheck::{Arbitrary, Gen};
 use quorate_machine::NodeId;
 use quorate_quorum::Voters;
 use quorate_raft::{
-    Body, Command, Config, Entries, Entry, Index, LogId, Message, Payload, Raft, Record, Role, Term,
+    Batches, Body, Chunk, Command, Config, Entries, Entry, Index, LogId, Message, Payload, RaftNode, Record,
+    Role, Term,
 };
 use quorate_sim::{
     Plan,
@@ -25,7 +26,7 @@ pub struct Scene {
 }
 
 impl Scene {
-    pub fn of(raft: &Raft) -> Self {
+    pub fn of(raft: &RaftNode) -> Self {
         let status = raft.status();
         Self {
             term: status.term.0,
@@ -75,10 +76,14 @@ fn payload(g: &mut Gen) -> Payload {
     if below(g, 4) == 0 { Payload::Noop } else { Payload::Data(bytes(g, 40)) }
 }
 
-/// An incarnation and a sequence number in it. The highest incarnation marks a notice, a protocol extension.
+/// A round or a sequence number. The encoding reserves those with the highest bit.
+fn counter(g: &mut Gen, around: u64) -> u64 {
+    near(g, around).min(u64::MAX / 2)
+}
+
+/// An incarnation and a sequence number in it.
 fn request_id(g: &mut Gen) -> (u64, u64) {
-    let incarnation = if below(g, 8) == 0 { u64::MAX } else { near(g, 1) };
-    (incarnation, near(g, 2))
+    (counter(g, 1), counter(g, 2))
 }
 
 /// A message of any kind. Purely random messages rarely elect a leader, and soon depose it. So a third of the
@@ -99,8 +104,8 @@ pub fn message(g: &mut Gen, scene: Scene) -> Message {
 }
 
 fn body(g: &mut Gen, scene: Scene) -> Body {
-    let round = near(g, 1);
-    match below(g, 18) {
+    let round = counter(g, 1);
+    match below(g, 22) {
         0 => Body::PreVote { last: scene.id(g) },
         1 => {
             let campaign = Term(near(g, scene.term.saturating_add(1)));
@@ -115,7 +120,7 @@ fn body(g: &mut Gen, scene: Scene) -> Body {
         }
         8 => Body::Appended { matched: scene.index(g), round },
         9 => Body::Rejected { prev: scene.index(g), hint: scene.id(g), round },
-        10 => Body::Commit { committed: scene.index(g) },
+        10 => Body::Commit { committed: scene.index(g).max(Index(1)) },
         11 => {
             let part = u32::try_from(below(g, 3)).unwrap_or(0);
             let parts = if below(g, 8) == 0 { u32::arbitrary(g) } else { 2 };
@@ -140,7 +145,25 @@ fn body(g: &mut Gen, scene: Scene) -> Body {
             let (incarnation, sequence) = request_id(g);
             Body::AnsweredRead { incarnation, sequence, index: scene.index(g) }
         }
-        _ => Body::Nudge,
+        17 => Body::Nudge,
+        _ => rare_body(g, scene, round),
+    }
+}
+
+fn rare_body(g: &mut Gen, scene: Scene, round: u64) -> Body {
+    let (incarnation, sequence) = request_id(g);
+    match below(g, 11) {
+        0 => Body::SteppedDown,
+        1 => Body::TimeoutNow,
+        2 => Body::NotAppended { incarnation, batches: Batches::One(sequence) },
+        3 => Body::NotAppended { incarnation, batches: Batches::After(sequence) },
+        4 => Body::Removed { at: scene.index(g) },
+        5 => Body::RequestBarrier { nonce: incarnation },
+        6 => Body::BarrierCommitted { nonce: incarnation, index: scene.index(g).max(Index(1)) },
+        7 => Body::MissingRange { after: Index(counter(g, scene.committed)), upto: scene.index(g) },
+        8 => Body::RejectedWithRanges { prev: scene.index(g), hint: scene.id(g), round },
+        9 => Body::QuerySupport,
+        _ => Body::ReportSupport { queries_back: bool::arbitrary(g) },
     }
 }
 
@@ -158,7 +181,11 @@ pub fn record(g: &mut Gen, scene: Scene) -> Record {
             let entries = scene.entries(g);
             Record::Append { first, entries, committed: scene.index(g) }
         }
-        3 => Record::Part { last: scene.id(g), part: u32::arbitrary(g), bytes: bytes(g, 400) },
+        3 => Record::Part {
+            last: scene.id(g),
+            part: u32::arbitrary(g),
+            bytes: Chunk::from_stored(bytes(g, 400)),
+        },
         _ => {
             let last = scene.id(g);
             let base = scene.id(g);
@@ -167,15 +194,16 @@ pub fn record(g: &mut Gen, scene: Scene) -> Record {
     }
 }
 
-/// A command of any kind. Some exceed a limit.
+/// A proposal, a read or a compaction. Some exceed a limit.
 pub fn command(g: &mut Gen, scene: Scene) -> Command {
     match below(g, 10) {
         0..4 => Command::Propose(bytes(g, 70)),
         4 => Command::ProposeAll((0..below(g, 4)).map(|_| bytes(g, 70)).collect()),
         5..8 => Command::Read,
+        8 => Command::Compact { upto: Index(near(g, scene.delivered)), state: bytes(g, 70) },
         _ => {
-            let parts = (0..below(g, 4)).map(|_| bytes(g, 26)).collect();
-            Command::Compact { upto: Index(near(g, scene.delivered)), parts }
+            let chunks = (0..below(g, 4)).map(|_| bytes(g, 26)).collect();
+            Command::CompactChunks { upto: Index(near(g, scene.delivered)), chunks }
         }
     }
 }
@@ -183,6 +211,7 @@ pub fn command(g: &mut Gen, scene: Scene) -> Command {
 /// Any configuration. Some limits and durations are zero, tiny, or the largest possible number.
 pub fn config(g: &mut Gen, id: NodeId, plan: &Plan) -> Config {
     let voters = Voters::majority((1..=u64::from(plan.nodes)).map(NodeId)).expect("distinct ids");
+    let lease_reads = bool::arbitrary(g);
     let mut settings = SettingsGenerator::of_log(g);
     Config {
         proposal_bytes_max: settings.size(64),
@@ -199,6 +228,8 @@ pub fn config(g: &mut Gen, id: NodeId, plan: &Plan) -> Config {
         disk_timeout: settings.millis(200),
         outcome_timeout: settings.millis(2_000),
         log_keep_entries: settings.number(5),
+        catch_up_bytes_max: settings.size(1_000),
+        lease_reads,
         applied: Index(settings.number(0)),
         ..Config::new(id, voters)
     }

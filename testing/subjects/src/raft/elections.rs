@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use litemap::LiteMap;
 use quorate_machine::{Effect, NodeId};
 use quorate_raft::{Body, Event, LogId, Record, Role, Term};
-use quorate_sim::{Invariant, Step, StepKind, View};
+use quorate_sim::{Invariant, Step, View};
 
 use super::{Cluster, cluster::events};
 
@@ -45,10 +45,7 @@ impl Invariant<Cluster> for VotesNeedCurrentLogs {
                         self.record_request(RequestKind::Vote, step.node, message.term, last);
                         continue;
                     }
-                    // A `PreVoted` that responds to no message is the old encoding of a leadership transfer.
-                    Body::PreVoted { granted: true, .. } if matches!(step.kind, StepKind::Receive(_)) => {
-                        (RequestKind::PreVote, *to, message.term)
-                    }
+                    Body::PreVoted { granted: true, .. } => (RequestKind::PreVote, *to, message.term),
                     _ => continue,
                 },
                 // Check this when the node decides. By the time it sends the vote, its log may have grown.

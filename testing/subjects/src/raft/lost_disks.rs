@@ -6,7 +6,9 @@
 use core::time::Duration;
 
 use quorate_machine::{Effect, Machine, NodeId, OutboxOf, Rng, Tag, Time};
-use quorate_raft::{Body, Command, Config, Event, Image, Index, LogId, Message, Raft, Record, Role, Term};
+use quorate_raft::{
+    Body, Builder, Command, Config, Event, Image, Index, LogId, Message, RaftNode, Record, Role, Term,
+};
 use quorate_sim::{
     Plan, Step, Subject,
     explore::{Breach, Explored, Node, View},
@@ -19,12 +21,12 @@ use super::{cluster::Protocol, members::image_after_loss};
 pub struct Cluster;
 
 impl Subject for Cluster {
-    type Machine = Raft;
+    type Machine = RaftNode;
     type App = ();
 
-    fn config(&self, id: NodeId, plan: &Plan, (): &()) -> Config {
+    fn config(&self, id: NodeId, plan: &Plan, (): &()) -> Builder {
         let config = super::Cluster.configure(id, plan, Index::ZERO);
-        Config { inflight_messages_max: 16, inflight_bytes_max: 100_000, ..config }
+        Config { inflight_messages_max: 16, inflight_bytes_max: 100_000, ..config }.into()
     }
 
     fn app(&self, _: NodeId, _: &Plan) {}
@@ -85,11 +87,11 @@ impl Explored for Cluster {
 }
 
 /// Whether a copy of the voter grants its vote in a later term, long after its last contact with a leader.
-fn would_vote(voter: &Raft, candidate: NodeId, last: LogId) -> bool {
+fn would_vote(voter: &RaftNode, candidate: NodeId, last: LogId) -> bool {
     let later = Time::ZERO + Duration::from_secs(3_600);
     let request = Message { term: Term(voter.status().term.0 + 1), body: Body::Vote { last } };
 
-    let mut out = OutboxOf::<Raft>::new();
+    let mut out = OutboxOf::<RaftNode>::new();
     voter.clone().receive(later, candidate, request, &mut out);
     out.drain()
         .any(|effect| matches!(effect, Effect::Persist { record: Record::Vote { vote: Some(_), .. }, .. }))

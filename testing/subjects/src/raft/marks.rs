@@ -54,11 +54,11 @@ pub(super) fn mark(view: &View<'_, Cluster>, step: &Step<'_, Cluster>, marks: &m
     if let Some(name) = interruption(step) {
         marks.hit(name);
     }
-    if node.machine().is_some_and(quorate_raft::Raft::needs_snapshot) {
+    if node.machine().is_some_and(quorate_raft::RaftNode::needs_snapshot) {
         marks.hit(NEEDS_SNAPSHOT);
     }
 
-    let Some(status) = node.machine().map(quorate_raft::Raft::status) else { return };
+    let Some(status) = node.machine().map(quorate_raft::RaftNode::status) else { return };
     if status.delivered < status.committed {
         marks.hit(DISK_BEHIND);
     }
@@ -116,7 +116,7 @@ fn effect_mark(
             Body::PreVoted { granted: false, .. } => Some(REFUSED_PRE_VOTE),
             Body::Voted { granted: false } => Some(REFUSED_VOTE),
             Body::Nudge => Some(STALE_PEER_NOTIFIED),
-            Body::Rejected { .. } => Some(REJECTED),
+            Body::Rejected { .. } | Body::RejectedWithRanges { .. } => Some(REJECTED),
             Body::Snapshot { parts, .. } if *parts > super::CHUNKS_MAX => Some(MANY_PARTS),
             Body::Snapshot { .. } => Some(SNAPSHOT_CHUNK_SENT),
             Body::Forward { .. } => Some(FORWARDED),
@@ -135,7 +135,7 @@ fn effect_mark(
             }
             Event::Readable { .. } if status.role != Role::Leader => Some(READ_AT_FOLLOWER),
             Event::Unknown { .. } => Some(UNKNOWN),
-            Event::Refused { refusal, .. } => match refusal {
+            Event::Rejected { error, .. } => match error.reason {
                 Refusal::NoLeader => Some(NO_LEADER),
                 Refusal::Unconfirmed => Some(UNCONFIRMED),
                 Refusal::Superseded => Some(SUPERSEDED),

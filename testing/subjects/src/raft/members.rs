@@ -2,6 +2,7 @@
 
 #[path = "../cluster/mod.rs"]
 mod cluster;
+mod commands;
 #[path = "elections.rs"]
 mod elections;
 #[path = "invariants.rs"]
@@ -9,28 +10,19 @@ mod invariants;
 mod joint;
 mod learners;
 pub(super) mod leases;
-mod machine;
 mod marks;
-mod node;
 #[path = "reads.rs"]
 mod reads;
 mod rejoin;
 
 use quorate_machine::{NodeId, Rng};
 use quorate_quorum::Voters;
-use quorate_raft::Index;
+use quorate_raft::{Command, Config, Event, Image, Index, RaftNode};
 use quorate_sim::{Invariant, Plan, View};
 
+pub use self::cluster::Service;
+use self::cluster::{Protocol, adaptive::Stage};
 pub(super) use self::rejoin::image_after_loss;
-use self::{
-    api::{Event, Image},
-    cluster::{Protocol, adaptive::Stage},
-    machine::{NODES, voter_bit},
-};
-pub use self::{
-    cluster::Service,
-    machine::{Command, Config, Member},
-};
 use super::cluster::Protocol as _;
 use crate::{
     plans::ELECTION_TIMEOUT,
@@ -42,13 +34,9 @@ mod api {
     use quorate_machine::NodeId;
     use quorate_sim::View;
 
-    pub(super) use quorate_raft::{
-        Entry, Event, Image, Index, LogId, Payload, Record, Refusal, Role, Status, Term,
-    };
-
-    pub(super) use super::{
-        super::api::{id_of, number, term, term_of},
-        machine::{Command, Config, Member as Log},
+    pub(super) use super::super::api::{
+        Command, Config, Entry, Event, Image, Index, Log, LogId, Payload, Record, Refusal, Role, Setup,
+        Status, Term, compaction, id_of, number, rejection, setup, term, term_at, term_of,
     };
 
     /// Whether the entry is a membership, which is neither a no-op nor a proposal.
@@ -56,16 +44,8 @@ mod api {
         !entry.payload.is_empty() && entry.payload.data().is_none()
     }
 
-    pub(super) const fn compaction(upto: Index, parts: Vec<bytes::Bytes>) -> Command {
-        Command::Compact { upto, parts }
-    }
-
     pub(super) fn uses_leases(plan: &quorate_sim::Plan) -> bool {
         super::leases::are_used(plan)
-    }
-
-    pub(super) fn term_at(log: &Log, index: Index) -> Option<Term> {
-        log.term_at(index)
     }
 
     pub(super) fn has_quorum(
@@ -77,11 +57,8 @@ mod api {
     }
 }
 
-/// The initial members are the first three nodes. In some plans, one of them runs a version without
-/// membership changes.
+/// The initial members are the first three nodes.
 const INITIAL_MEMBERS: u64 = 3;
-/// The number of sets of nodes, each written as a bit mask.
-const NODE_SETS: u64 = 1 << NODES;
 
 /// Raft with one register service per node. Clients also add, remove and replace members, and make leaders
 /// step down.
@@ -116,7 +93,7 @@ const fn has_one_contact(id: NodeId, plan: &Plan) -> bool {
 
 /// The nodes that are up and know who the members are, or once were. A joining node knows only its contacts
 /// at first.
-fn informed<'a>(view: &View<'a, Cluster>) -> impl Iterator<Item = &'a Member> {
+fn informed<'a>(view: &View<'a, Cluster>) -> impl Iterator<Item = &'a RaftNode> {
     let up = view.nodes().iter().filter_map(|node| Some((node.id(), node.machine()?)));
     up.filter(|(id, member)| id.0 <= INITIAL_MEMBERS || member.members().at() > Index::ZERO)
         .filter(|(_, member)| !member.is_rejoining())
@@ -131,21 +108,19 @@ impl Protocol for Cluster {
         let voters = ids.map(NodeId);
         let raft = super::Cluster.configure(id, plan, applied);
 
-        let raft = quorate_raft::Config {
+        Config {
             voters: Voters::majority(voters).expect("distinct ids"),
             // A snapshot chunk and a proposal must be large enough for the member list.
             snapshot_part_bytes_max: 200,
             proposal_bytes_max: 200,
             log_bytes_max: raft.log_bytes_max.max(1_500),
-            outcome_timeout: if leases::are_used(plan) {
-                leases::OUTCOME_TIMEOUT
-            } else {
-                raft.outcome_timeout
-            },
+            lease_reads: leases::are_used(plan),
             ..raft
-        };
+        }
+    }
 
-        Config { is_old: plan.seed % 8 == 0 && id == NodeId(INITIAL_MEMBERS), raft }
+    fn expects_checkpoints(seed: u64) -> bool {
+        seed % 3 == 0
     }
 
     fn are_equivalent(&self, checkpoint: &Image, records: &Image) -> bool {
@@ -153,17 +128,14 @@ impl Protocol for Cluster {
     }
 
     fn voters_of<'a>(&self, config: &'a mut Config) -> Option<&'a mut Voters> {
-        (!config.is_old).then_some(&mut config.raft.voters)
+        Some(&mut config.voters)
     }
 
-    /// A node with an old version does not count for a quorum, because it is not sent membership entries.
     fn deciding_voters(&self, view: &View<'_, Self>) -> Option<Voters> {
         let core = view.core();
         let up = || informed(view);
-        let can_decide = |voters: &Voters| {
-            voters
-                .has_quorum(|id| core.contains(id) && !self.may_lag(view, id) && !self.is_rejoining(view, id))
-        };
+        let can_decide =
+            |voters: &Voters| voters.has_quorum(|id| core.contains(id) && !self.is_rejoining(view, id));
         // A removed leader may keep an uncommitted membership forever, at a higher index than the real one.
         let latest = up().max_by_key(|member| (member.status().last.term, member.members().at()))?;
         up().all(|member| can_decide(member.members().voters())).then(|| latest.members().voters().clone())
@@ -194,12 +166,8 @@ impl Protocol for Cluster {
 
     fn random_membership_change(&self, rng: &mut Rng) -> Option<Command> {
         match rng.below(64) {
-            0..6 => {
-                let learners = if rng.below(2) == 0 { 0 } else { rng.below(NODE_SETS) };
-                let voters = 1 + rng.below(NODE_SETS - 1);
-                Some(Command::Change { target: voters | (learners << NODES) })
-            }
-            6 => Some(Command::HandOver),
+            0..6 => Some(commands::any_change(rng)),
+            6 => Some(commands::any_transfer(rng)),
             _ => None,
         }
     }
@@ -209,7 +177,12 @@ impl Protocol for Cluster {
     fn react(event: &Event, node: NodeId, rng: &mut Rng) -> Option<Command> {
         let Event::Committed { entries, .. } = event else { return None };
         let reacts = entries.iter().any(api::names_voters) && rng.below(3) == 0;
-        reacts.then(|| Command::Change { target: rng.below(NODE_SETS) | voter_bit(node) })
+        reacts.then(|| commands::change_with_voter(node, rng))
+    }
+
+    fn correct(event: &Event) -> Option<Command> {
+        let Event::Rejected { error, .. } = event else { return None };
+        commands::correct(&error.command, error.reason)
     }
 
     fn adapt_plan(&self, plan: &mut Plan) {
@@ -218,16 +191,16 @@ impl Protocol for Cluster {
         }
     }
 
-    fn stage(&self, member: &Member) -> Stage {
+    fn stage(&self, member: &RaftNode) -> Stage {
         Stage {
             membership: member.members().at(),
             is_settled: member.are_members_settled(),
             is_joint: member.members().voters().is_joint(),
-            is_transferring: member.is_handing_over(),
+            is_transferring: member.status().is_transferring,
         }
     }
 
-    fn unfinished_change(&self, leader: &Member) -> Option<(Voters, Vec<NodeId>)> {
+    fn unfinished_change(&self, leader: &RaftNode) -> Option<(Voters, Vec<NodeId>)> {
         let members = leader.members();
         if !members.are_changing() {
             return None;
@@ -235,23 +208,17 @@ impl Protocol for Cluster {
         Some((Voters::majority(members.target()).expect("distinct ids"), members.joining().collect()))
     }
 
-    /// A node without support for membership changes is sent no entries, so a gap in its log may last. It responds
-    /// to each heartbeat with a rejection, an acknowledgement and the missing range.
     fn messages_per_heartbeat(&self) -> Option<u32> {
-        Some(super::MESSAGES_PER_HEARTBEAT + 1)
+        Some(super::MESSAGES_PER_HEARTBEAT)
     }
 
-    fn uncommitted_bytes(&self, member: &Member, plan: &Plan) -> Option<(usize, usize)> {
-        let limit = self.configure(NodeId(1), plan, Index::ZERO).raft.log_bytes_max;
+    fn uncommitted_bytes(&self, member: &RaftNode, plan: &Plan) -> Option<(usize, usize)> {
+        let limit = self.configure(NodeId(1), plan, Index::ZERO).log_bytes_max;
         Some((super::uncommitted_bytes(member), limit))
     }
 
-    fn learners(&self, leader: &Member) -> Vec<NodeId> {
+    fn learners(&self, leader: &RaftNode) -> Vec<NodeId> {
         leader.members().learners().iter().copied().collect()
-    }
-
-    fn may_lag(&self, view: &View<'_, Self>, id: NodeId) -> bool {
-        view.node(id).and_then(|node| node.machine()).is_some_and(Member::rejects_changes)
     }
 
     fn image_after_loss(&self, stamp: u64) -> Option<Image> {
@@ -259,6 +226,6 @@ impl Protocol for Cluster {
     }
 
     fn is_rejoining(&self, view: &View<'_, Self>, id: NodeId) -> bool {
-        view.node(id).and_then(|node| node.machine()).is_some_and(|member| member.is_rejoining())
+        view.node(id).and_then(|node| node.machine()).is_some_and(RaftNode::is_rejoining)
     }
 }

@@ -1,5 +1,5 @@
-//! A cluster of `RaftNode`s, with invariants for the commands and events that `Raft` lacks. Half of the nodes
-//! of [`members`](super::members), which has more invariants, are also of this type.
+//! A cluster whose members have addresses, and whose application compacts only on request. Its invariants concern
+//! the events about snapshots, memberships and removals. [`members`](super::members) has those of the protocol.
 
 use bytes::Bytes;
 use litemap::LiteMap;
@@ -101,16 +101,6 @@ impl App<RaftNode> for Recorder {
     }
 }
 
-const fn report(event: &Event) -> Option<Report<'_>> {
-    match event {
-        Event::Committed { first, entries } => Some(Report::Delivered(*first, entries)),
-        Event::Restore { snapshot } => Some(Report::Reached(snapshot.last)),
-        Event::Proposed { at, .. } => Some(Report::Reached(*at)),
-        Event::Readable { tag, index } => Some(Report::Readable(*tag, *index)),
-        _ => None,
-    }
-}
-
 impl Subject for Cluster {
     type Machine = RaftNode;
     type App = Recorder;
@@ -166,7 +156,7 @@ impl Subject for Cluster {
         };
 
         vec![
-            raft_spec::invariant::<Self>(settings, |node| node, report),
+            raft_spec::invariant::<Self>(settings, |node| node, |event| Report::of(event)),
             invariant("one state per index", move |view: &View<'_, Self>, step| {
                 let Some(app) = view.node(step.node).map(quorate_sim::Node::app) else { return Ok(()) };
                 let first = states.entry(app.applied).or_insert_with(|| app.state.clone());
@@ -252,16 +242,11 @@ impl Scripted for Cluster {
                 _ => Change::Remove { id },
             }
         };
-        match (below(g, 8), draw::command(g, Scene::of(near))) {
-            (0, _) => Command::ChangeMembership((0..below(g, 4)).map(|_| change(g)).collect()),
-            (1, _) => Command::TransferLeadership((below(g, 2) == 0).then(|| some_node(g, 5))),
-            (2, _) => Command::Campaign,
-            (_, quorate_raft::Command::Propose(data)) => Command::Propose(data),
-            (_, quorate_raft::Command::ProposeAll(data)) => Command::ProposeAll(data),
-            (_, quorate_raft::Command::Read) => Command::Read,
-            (_, quorate_raft::Command::Compact { upto, parts }) => {
-                Command::Compact { upto, state: parts.concat().into() }
-            }
+        match below(g, 8) {
+            0 => Command::ChangeMembership((0..below(g, 4)).map(|_| change(g)).collect()),
+            1 => Command::TransferLeadership((below(g, 2) == 0).then(|| some_node(g, 5))),
+            2 => Command::Campaign,
+            _ => draw::command(g, Scene::of(near)),
         }
     }
 
@@ -275,7 +260,7 @@ impl Scripted for Cluster {
     }
 
     fn some_config(&self, g: &mut Gen, id: NodeId, plan: &Plan) -> Option<Builder> {
-        Some(Builder::from(draw::config(g, id, plan)).lease_reads(below(g, 2) == 0))
+        Some(Builder::from(draw::config(g, id, plan)))
     }
 
     fn depends_on_disk(&self, effect: &EffectOf<RaftNode>) -> Option<bool> {

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use quorate_machine::NodeId;
-use quorate_raft::{Body, Entries, Entry, Index, LogId, Message, Payload, Record, Term};
+use quorate_raft::{Batches, Body, Chunk, Entries, Entry, Index, LogId, Message, Payload, Record, Term};
 
 const LAST: LogId = LogId { term: Term(3), index: Index(300) };
 const INDEX: Index = Index(7);
@@ -30,6 +30,16 @@ pub fn messages() -> impl Iterator<Item = (&'static str, Message)> {
         ("ask read", Body::AskRead { incarnation: 1, sequence: 2 }),
         ("answered read", Body::AnsweredRead { incarnation: 1, sequence: 2, index: INDEX }),
         ("nudge", Body::Nudge),
+        ("stepped down", Body::SteppedDown),
+        ("timeout now", Body::TimeoutNow),
+        ("not appended", Body::NotAppended { incarnation: 1, batches: Batches::After(2) }),
+        ("removed", Body::Removed { at: INDEX }),
+        ("request barrier", Body::RequestBarrier { nonce: 1 }),
+        ("barrier committed", Body::BarrierCommitted { nonce: 1, index: INDEX }),
+        ("missing range", Body::MissingRange { after: INDEX, upto: LAST.index }),
+        ("rejected with ranges", Body::RejectedWithRanges { prev: INDEX, hint: LAST, round: 5 }),
+        ("query support", Body::QuerySupport),
+        ("report support", Body::ReportSupport { queries_back: true }),
     ];
     bodies.into_iter().map(|(name, body)| (name, Message { term: Term(9), body }))
 }
@@ -39,7 +49,7 @@ pub fn records() -> impl Iterator<Item = (&'static str, Record)> {
         ("incarnation", Record::Incarnation(2)),
         ("vote", Record::Vote { term: Term(9), vote: Some(NodeId(3)) }),
         ("append", Record::Append { first: INDEX, entries: entries(), committed: INDEX }),
-        ("part", Record::Part { last: LAST, part: 1, bytes: Bytes::from_static(b"xy") }),
+        ("part", Record::Part { last: LAST, part: 1, bytes: Chunk::from_stored(Bytes::from_static(b"xy")) }),
         ("snapshot", Record::Snapshot { last: LAST, parts: 2, base: LAST, keep: true }),
     ];
     records.into_iter()

@@ -4,7 +4,7 @@
 mod common;
 
 use quorate_quorum::Voters;
-use quorate_raft::{Body, Config, Event, Message, Record, Term};
+use quorate_raft::{Body, Config, Event, Message, Record, Refusal, Rejected, Term};
 use quorate_sim::laws::Names;
 
 use super::Cluster;
@@ -18,10 +18,12 @@ const BAD_SETTINGS: &[fn(&mut Config)] = &[|config| config.inflight_messages_max
 #[expect(clippy::unnecessary_wraps, reason = "Paxos has none")]
 fn names() -> Option<Names<Cluster>> {
     Some(Names {
-        config: |config, by| {
-            by.rename(&mut config.id);
-            config.voters = Voters::majority(config.voters.ids().iter().map(|id| by.of(*id)))
-                .expect("other names for the same voters");
+        config: |builder, by| {
+            *builder = builder.clone().configure(|config| {
+                by.rename(&mut config.id);
+                config.voters = Voters::majority(config.voters.ids().iter().map(|id| by.of(*id)))
+                    .expect("other names for the same voters");
+            });
         },
         record: |record, by| {
             if let Record::Vote { vote: Some(id), .. } = record {
@@ -30,7 +32,9 @@ fn names() -> Option<Names<Cluster>> {
         },
         event: |event, by| {
             if let Event::Role { leader: Some(id), .. }
-            | Event::Refused { refusal: quorate_raft::Refusal::NotAMember { node: id }, .. } = event
+            | Event::Rejected {
+                error: Rejected { reason: Refusal::NotAMember { node: id }, .. }, ..
+            } = event
             {
                 by.rename(id);
             }

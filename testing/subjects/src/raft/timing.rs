@@ -53,7 +53,13 @@ impl Invariant<Cluster> for LeaderStickiness {
             }
             StepKind::Receive(from) => {
                 let answers = |body: &Body| {
-                    matches!(body, Body::Appended { .. } | Body::Rejected { .. } | Body::Received { .. })
+                    matches!(
+                        body,
+                        Body::Appended { .. }
+                            | Body::Rejected { .. }
+                            | Body::RejectedWithRanges { .. }
+                            | Body::Received { .. }
+                    )
                 };
                 if sends(step).any(|(to, body)| to == from && answers(body)) {
                     self.contact_at.insert(step.node, now);

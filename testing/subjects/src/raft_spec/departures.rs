@@ -3,7 +3,7 @@
 use quorate_machine::NodeId;
 use quorate_raft::{Body, Index, Message};
 
-use super::{Checked, NOTICE, Node, Output, REMOVED, Spec, Step, rule};
+use super::{Checked, Node, Output, Spec, Step, rule};
 
 impl Spec {
     pub(super) fn departure_output(&self, node: &Node, step: &Step<'_>, output: &Output<'_>) -> Checked {
@@ -18,11 +18,8 @@ impl Spec {
 
         let Output::Send(_, Message { term, body }) = output else { return Ok(()) };
 
-        // With both of these notices, a leader says that it has stepped down.
-        let releases_follower = matches!(
-            body,
-            Body::Forwarded { incarnation: NOTICE, .. } | Body::Commit { committed: Index::ZERO }
-        );
+        let releases_follower =
+            matches!(body, Body::SteppedDown | Body::TimeoutNow | Body::NotAppended { .. });
         if releases_follower {
             let has_led = self.logs.terms.get(term).is_some_and(|branch| branch.leader == step.status.id);
             let still_leads = node.is_leader && node.term == *term;
@@ -65,7 +62,7 @@ impl Output<'_> {
     pub(super) const fn removal_notice(&self) -> Option<(NodeId, Index)> {
         let Self::Send(to, message) = self else { return None };
         match message.body {
-            Body::AnsweredRead { incarnation: NOTICE, sequence: REMOVED, index } => Some((*to, index)),
+            Body::Removed { at } => Some((*to, at)),
             _ => None,
         }
     }

@@ -4,12 +4,9 @@
 //! A message that needs nothing on disk can carry a term that its sender then loses. It may raise the receiver's
 //! term, but it does not prove that the sender has left an earlier one.
 
-use quorate_raft::{Body, Index, Message};
+use quorate_raft::{Body, Message};
 
-use super::{
-    BARRIER, Checked, FIRST_RESERVED, MISSING_RANGE, NOTICE, Output, REMOVED, Spec, Step,
-    elections::has_vote, rule,
-};
+use super::{Checked, Output, Spec, Step, elections::has_vote, rule};
 
 impl Spec {
     #[expect(clippy::match_same_arms, reason = "each kind of message has its own reason")]
@@ -28,30 +25,7 @@ impl Spec {
         let commit =
             |index| rule("what is reported as committed is on a quorum", index <= self.committed.index);
 
-        // The notices come first, because they are encoded in the other kinds.
         match *body {
-            // `SteppedDown`, `TimeoutNow` and `NotAppended` need no record: a crash ends the leadership too.
-            Body::Commit { committed: Index::ZERO } | Body::Forwarded { incarnation: NOTICE, .. } => {
-                as_leader
-            }
-            // `QuerySupport`.
-            Body::AskRead { incarnation: NOTICE, .. } => as_leader,
-            // `Removed`.
-            Body::AnsweredRead { incarnation: NOTICE, sequence: REMOVED, index } => commit(index),
-            // `ReportSupport` describes the sender's release, and not its state.
-            Body::AnsweredRead { incarnation: NOTICE, .. } => Ok(()),
-            // `RequestBarrier`.
-            Body::AnsweredRead { incarnation, sequence: BARRIER, index: Index::ZERO } => {
-                rule("a request for a barrier has the nonce that is on disk", incarnation == disk.incarnation)
-            }
-            // `BarrierCommitted`.
-            Body::AnsweredRead { sequence: BARRIER, index, .. } => as_leader.and(commit(index)),
-            // `MissingRange` only causes a retransmission.
-            Body::AnsweredRead { sequence: MISSING_RANGE, .. } => Ok(()),
-            Body::AnsweredRead { sequence: FIRST_RESERVED.., .. } => {
-                Err("each notice has a rule for durability")
-            }
-
             // A pre-vote binds neither node. A late one costs an election at most.
             Body::PreVote { .. } | Body::PreVoted { .. } => Ok(()),
             Body::Vote { .. } => vote(step.status.id),
@@ -70,7 +44,7 @@ impl Spec {
             }
             // These raise no match index. Their round says that the sender had not voted in a later term, which
             // stays true. For a lease, a restarted node does not vote for an election timeout.
-            Body::Rejected { .. } | Body::Received { .. } => Ok(()),
+            Body::Rejected { .. } | Body::RejectedWithRanges { .. } | Body::Received { .. } => Ok(()),
 
             Body::Forward { incarnation, .. } | Body::AskRead { incarnation, .. } => request(incarnation),
             // A position holds only for this term. A read index is a lower bound, whichever entry is committed there.
@@ -78,6 +52,20 @@ impl Spec {
 
             // It only raises a term, or postpones a timeout.
             Body::Nudge => Ok(()),
+
+            // These need no record of their own: a crash ends the leadership too.
+            Body::SteppedDown | Body::TimeoutNow | Body::NotAppended { .. } => as_leader,
+            Body::Removed { at } => commit(at),
+            Body::RequestBarrier { nonce } => {
+                rule("a request for a barrier has the nonce that is on disk", nonce == disk.incarnation)
+            }
+            Body::BarrierCommitted { index, .. } => as_leader.and(commit(index)),
+            // It only causes a retransmission.
+            Body::MissingRange { .. } => Ok(()),
+
+            Body::QuerySupport | Body::ReportSupport { .. } => {
+                Err("only a node of 0.1.13 begins a handshake")
+            }
         }
     }
 }

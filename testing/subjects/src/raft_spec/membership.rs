@@ -2,7 +2,7 @@
 //! majority of the new ones.
 
 use quorate_machine::{NodeId, Time};
-use quorate_raft::{Config, Image, Index, LogId, Members, Raft, Snapshot};
+use quorate_raft::{Builder, Config, Image, Index, LogId, Members, Snapshot};
 
 use super::{Checked, Node, Spec, Step, rule};
 
@@ -74,6 +74,6 @@ impl Spec {
         let snapshot = Some(snapshot.clone());
         let image = Image { term: base.term, base, committed: base.index, snapshot, ..Image::default() };
         let config = Config::new(node, self.initial_voters.clone());
-        Some(Raft::recover_member(config, image, 0, Time::ZERO).ok()?.members().clone())
+        Some(Builder::from(config).start(image, 0, Time::ZERO).ok()?.members().clone())
     }
 }

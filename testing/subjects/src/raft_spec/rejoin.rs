@@ -4,10 +4,10 @@
 //! acknowledged before. It has rejoined once that entry is on its new disk.
 
 use quorate_machine::NodeId;
-use quorate_raft::{Body, Index, LogId, Message, Record};
+use quorate_raft::{Body, LogId, Message, Record};
 use quorate_sim::StepKind;
 
-use super::{BARRIER, Checked, Node, Output, Spec, Step, rule};
+use super::{Checked, Node, Output, Spec, Step, rule};
 
 /// Whether this incarnation is the nonce of a node that requests a barrier. A nonce's two highest bits are
 /// `01`.
@@ -82,9 +82,10 @@ impl Spec {
     pub(super) fn rejoin_output(node: &Node, step: &Step<'_>, output: &Output<'_>) -> Checked {
         let Some(DiskLoss { barrier, .. }) = node.loss else { return Ok(()) };
         match (output, barrier) {
-            (Output::Send(_, message), None) => {
-                rule("a node without a barrier only requests one", requests_barrier(message))
-            }
+            (Output::Send(_, message), None) => rule(
+                "a node without a barrier only requests one",
+                matches!(message.body, Body::RequestBarrier { .. }),
+            ),
             (Output::Persist(Record::Vote { vote: Some(candidate), .. }), _) => {
                 rule("a node that rejoins does not campaign", *candidate != step.status.id)?;
                 let last =
@@ -103,12 +104,8 @@ fn last_of_candidate(from: NodeId, request: &Message, candidate: NodeId) -> Opti
     (from == candidate).then_some(last)
 }
 
-const fn requests_barrier(message: &Message) -> bool {
-    matches!(message.body, Body::AnsweredRead { sequence: BARRIER, index: Index::ZERO, .. })
-}
-
 /// The barrier that this message reports as committed, if it is such a response.
-fn committed_barrier(message: &Message) -> Option<LogId> {
-    let Body::AnsweredRead { sequence: BARRIER, index, .. } = message.body else { return None };
-    (index > Index::ZERO).then_some(LogId { term: message.term, index })
+const fn committed_barrier(message: &Message) -> Option<LogId> {
+    let Body::BarrierCommitted { index, .. } = message.body else { return None };
+    Some(LogId { term: message.term, index })
 }

@@ -15,7 +15,10 @@ const GOLDEN: &str = "tests/golden/log.hex";
 /// How many times `log_bytes_max` a node's log may take.
 const LOG_FACTOR: usize = 3;
 const MIXES_ID_INTO_SEED: bool = false;
-const BAD_SETTINGS: &[fn(&mut Config)] = &[];
+const BAD_SETTINGS: &[fn(&mut Config)] = &[|config| {
+    let others = [config.id.0 + 1, config.id.0 + 2].map(quorate_machine::NodeId);
+    config.voters = quorate_quorum::Voters::majority(others).expect("distinct ids");
+}];
 
 /// Ballots are ordered by node, so nodes cannot be renamed.
 const fn names() -> Option<Names<Cluster>> {

@@ -1,17 +1,17 @@
 //! Members that never vote.
 
 use quorate_machine::{Effect, NodeId};
-use quorate_raft::{Body, Event, Role};
+use quorate_raft::{Body, Event, RaftNode, Role};
 use quorate_sim::{Invariant, Step, View};
 
-use super::{Cluster, Member, cluster::events};
+use super::{Cluster, cluster::events};
 
 pub(super) fn all() -> Vec<Box<dyn Invariant<Cluster>>> {
     vec![Box::new(LearnersFollow)]
 }
 
 /// Whether this node knows for certain that `id` is a learner.
-pub(super) fn is_learner(member: &Member, id: NodeId) -> bool {
+pub(super) fn is_learner(member: &RaftNode, id: NodeId) -> bool {
     let members = member.members();
     members.learners().contains(&id) && !members.voters().contains(id) && member.are_members_settled()
 }

@@ -4,18 +4,14 @@ use core::time::Duration;
 
 use litemap::LiteMap;
 use quorate_machine::{Chance, Effect, EffectOf, Input, InputOf, Machine, NodeId, OutboxOf, Rng, Time};
-use quorate_raft::{Body, Index, Message, Record, Status};
+use quorate_raft::{Body, Message, RaftNode, Record, Status};
 use quorate_sim::{Fault, Invariant, Node, Plan, Step, StepKind, Trigger, View, Who};
 
-use super::{Cluster, Member};
+use super::Cluster;
 use crate::{plans::ELECTION_TIMEOUT, streams};
 
 /// The largest drift, in either direction, at which no clock runs a third faster than another.
 const DRIFT_PPM_MAX: u32 = 142_000;
-
-/// This outcome timeout tells a node to use leases. [`Config`](super::Config) is released, and cannot get a
-/// field for them.
-pub(super) const OUTCOME_TIMEOUT: Duration = Duration::from_millis(2_100);
 
 /// Whether the plan with this seed uses leases, if its clocks allow that.
 pub(super) fn are_selected_by(seed: u64) -> bool {
@@ -78,7 +74,7 @@ impl Invariant<Cluster> for PromisesAreKept {
         "promises are kept"
     }
 
-    fn before(&mut self, _: NodeId, input: &InputOf<Member>) {
+    fn before(&mut self, _: NodeId, input: &InputOf<RaftNode>) {
         self.is_release = matches!(input, Input::Receive { message, .. } if ends_lease(&message.body));
     }
 
@@ -97,8 +93,10 @@ impl Invariant<Cluster> for PromisesAreKept {
         for effect in step.effects {
             match effect {
                 Effect::Send { to, message } if step.kind == StepKind::Receive(*to) => {
-                    if let Body::Appended { .. } | Body::Rejected { .. } | Body::Received { .. } =
-                        message.body
+                    if let Body::Appended { .. }
+                    | Body::Rejected { .. }
+                    | Body::RejectedWithRanges { .. }
+                    | Body::Received { .. } = message.body
                     {
                         self.promised_at.insert(step.node, step.local);
                     }
@@ -139,31 +137,26 @@ impl Invariant<Cluster> for PromisesAreKept {
     }
 }
 
-/// Whether this is a vote request, or a notice that the leader has stepped down. A higher term on another
+/// Whether this is a vote request, or a message that the leader has stepped down. A higher term on another
 /// message proves nothing: its sender may have lost that term in a crash, and been elected afterwards.
 const fn ends_lease(body: &Body) -> bool {
-    matches!(
-        body,
-        Body::Vote { .. }
-            | Body::Commit { committed: Index::ZERO }
-            | Body::Forwarded { incarnation: u64::MAX, .. }
-    )
+    matches!(body, Body::Vote { .. } | Body::SteppedDown | Body::TimeoutNow | Body::NotAppended { .. })
 }
 
-const fn is_vote_record(effect: &EffectOf<Member>) -> bool {
+const fn is_vote_record(effect: &EffectOf<RaftNode>) -> bool {
     matches!(effect, Effect::Persist { record: Record::Vote { .. }, .. })
 }
 
 /// Asks a copy of the node for its vote. A real request rarely arrives between a restart or a new term and
 /// the end of the promise.
-fn would_vote(member: &Member, now: Time) -> bool {
+fn would_vote(member: &RaftNode, now: Time) -> bool {
     let Status { id, term, leader, last, .. } = member.status();
     let mut candidates =
         member.members().voters().ids().iter().filter(|voter| **voter != id && Some(**voter) != leader);
     let Some(&from) = candidates.next() else { return false };
 
     [term, term.next()].into_iter().any(|term| {
-        let mut out = OutboxOf::<Member>::new();
+        let mut out = OutboxOf::<RaftNode>::new();
         member.clone().receive(now, from, Message { term, body: Body::Vote { last } }, &mut out);
         out.drain().any(|effect| {
             matches!(effect, Effect::Persist { record: Record::Vote { vote: Some(_), .. }, .. })

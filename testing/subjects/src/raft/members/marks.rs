@@ -1,7 +1,7 @@
 //! Coverage marks: rare situations that the simulation must reach for the tests to cover them.
 
 use quorate_machine::{Effect, NodeId};
-use quorate_raft::{Body, Event, Index, Message, Refusal};
+use quorate_raft::{Body, Event, Message};
 use quorate_sim::{Marks, Node, Step, StepKind, View};
 
 use super::{Cluster, cluster::has_wrong_voter_list, has_one_contact, learners::is_learner, leases};
@@ -10,7 +10,6 @@ pub(super) const ALL: &[&str] = &[
     "a new member votes",
     "a leader is removed",
     "a successor is invited",
-    "an old version blocks a change",
     "a removed member learns that it is none",
     "a node was restarted with another list of voters",
     "a learner answers a read",
@@ -18,7 +17,6 @@ pub(super) const ALL: &[&str] = &[
     "a leader becomes a learner",
     "a read is answered by a lease",
     "a node with one contact votes",
-    "a plain restart finds other members in the log",
     "a campaign on request begins",
 ];
 
@@ -30,20 +28,12 @@ pub(super) fn mark(view: &View<'_, Cluster>, step: &Step<'_, Cluster>, marks: &m
 
     let Some(member) = view.node(step.node).and_then(|node| node.machine()) else { return };
     let votes = |id: NodeId| member.members().voters().contains(id);
-    if step.kind == StepKind::Started && member.is_plain && member.members().voters().len() != 3 {
-        marks.hit("a plain restart finds other members in the log");
-    }
-    if matches!(step.kind, StepKind::Submit(_)) && member.has_campaigned() {
-        marks.hit("a campaign on request begins");
-    }
 
     for effect in step.effects {
         match effect {
             // Without a lease, a leader of several voters could answer only after a message, not in a wake.
-            // The high sequence numbers are those of notices.
-            Effect::Send { message: Message { body: Body::AnsweredRead { sequence, .. }, .. }, .. }
+            Effect::Send { message: Message { body: Body::AnsweredRead { .. }, .. }, .. }
                 if step.kind == StepKind::Wake
-                    && *sequence <= u64::MAX / 2
                     && member.members().voters().len() > 1
                     && leases::are_used(view.plan()) =>
             {
@@ -63,10 +53,7 @@ pub(super) fn mark(view: &View<'_, Cluster>, step: &Step<'_, Cluster>, marks: &m
                     marks.hit("a node with one contact votes");
                 }
             }
-            // A commit index of zero is the notice that the leader has stepped down.
-            Effect::Send {
-                message: Message { body: Body::Commit { committed: Index::ZERO }, .. }, ..
-            } => {
+            Effect::Send { message: Message { body: Body::SteppedDown, .. }, .. } => {
                 marks.hit("a successor is invited");
                 if member.members().learners().contains(&step.node) {
                     marks.hit("a leader becomes a learner");
@@ -79,8 +66,8 @@ pub(super) fn mark(view: &View<'_, Cluster>, step: &Step<'_, Cluster>, marks: &m
             {
                 marks.hit("a removed member learns that it is none");
             }
-            Effect::Emit(Event::Refused { refusal: Refusal::Silent { .. }, .. }) => {
-                marks.hit("an old version blocks a change");
+            Effect::Emit(Event::Done { .. }) if matches!(step.kind, StepKind::Submit(_)) => {
+                marks.hit("a campaign on request begins");
             }
             _ => {}
         }

@@ -7,14 +7,14 @@
 use core::time::Duration;
 
 use quorate_machine::{Chance, Effect, NodeId, Time};
-use quorate_raft::{Body, Image, Record, Role};
+use quorate_raft::{Body, Image, RaftNode, Record, Role};
 use quorate_sim::{
     Bounds, Fault, Loss, Node, NodeSet, Plan, Step, StepKind, View, Who,
     generate::{self, Aim},
 };
 
 use super::{
-    Cluster, Member,
+    Cluster,
     cluster::{
         Protocol,
         adaptive::{random_delay, random_node, request_change, submit_writes},
@@ -84,9 +84,6 @@ fn may_wipe(view: &View<'_, Cluster>, aim: &mut Aim<'_, Cluster>, victim: NodeId
 
     let Some(member) = view.node(victim).and_then(Node::machine) else { return false };
     let keeps_quorum = member.members().voters().has_quorum(is_intact);
-    if member.is_old {
-        return false;
-    }
     keeps_quorum || aim.rng().below(64) == 0
 }
 
@@ -110,7 +107,7 @@ fn disturb_rejoin(
     view: &View<'_, Cluster>,
     step: &Step<'_, Cluster>,
     aim: &mut Aim<'_, Cluster>,
-    member: &Member,
+    member: &RaftNode,
 ) {
     let begins_incarnation = step
         .effects

@@ -4,7 +4,7 @@ use bytes::Bytes;
 use quorate_machine::{Lab, NodeId};
 use quorate_paxos::log::{self as paxos, Log};
 use quorate_quorum::Voters;
-use quorate_raft::{self as raft, Raft};
+use quorate_raft::{self as raft, RaftNode};
 use quorate_sim::overload::IDS;
 
 use crate::writes::Entrant;
@@ -15,12 +15,12 @@ fn voters() -> Voters {
     Voters::majority(IDS).expect("the ids are distinct")
 }
 
-impl Entrant for Raft {
+impl Entrant for RaftNode {
     type Settings = ();
 
     fn start(lab: &mut Lab<Self>, id: NodeId, (): ()) {
         let config = raft::Config { log_bytes_max: LOG_BYTES_MAX, ..raft::Config::new(id, voters()) };
-        lab.start(id, config).expect("the configuration is valid");
+        lab.start(id, config.into()).expect("the configuration is valid");
     }
 
     fn propose(payload: Bytes) -> raft::Command {

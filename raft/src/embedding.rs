@@ -1,21 +1,16 @@
-//! The hidden methods for `quorate-replica`, which drives [`Raft`] and not `RaftNode`. They are not part of
-//! the public API.
+//! The hidden methods for our crates that embed a [`RaftNode`]: `quorate-replica` and the lessons of `quorate-play`.
+//! They are not part of the public API.
 //!
-//! The replica also calls `compact_before_start` (`replay.rs`). The remaining hidden items are beside their
-//! rules, because this crate needs them too:
-//!
-//! | item | file |
-//! |---|---|
-//! | `conflict` | `replication/conflict.rs` |
-//! | `missing_upto` | `replication/follower.rs` |
-//! | `knows_own_removal` | `membership/removal.rs` |
-//! | `Transfer`, `start_transfer`, `campaign_if_sole_voter` | `node/leadership.rs` |
+//! Two more are beside their rules, because this crate needs them too: `missing_upto` in `replication/follower.rs`,
+//! and `knows_own_removal` in `membership/removal.rs`. `leave_members_unrecorded` is in `wire.rs`.
 
-use quorate_machine::{NodeId, Tag};
+mod replay;
 
-use crate::{id::Index, state::Raft};
+use quorate_machine::Tag;
 
-impl Raft {
+use crate::{id::Index, state::RaftNode};
+
+impl RaftNode {
     /// Sets whether this leader rejects forwarded proposals as busy, except for membership changes.
     #[doc(hidden)]
     pub fn reject_forwarded(&mut self, rejects: bool) {
@@ -42,20 +37,6 @@ impl Raft {
         self.reads.has_read_index(sequence, tag)
     }
 
-    /// The members that have requested a barrier from this leader, and have not acknowledged it.
-    #[doc(hidden)]
-    pub fn rejoining_members(&self) -> impl Iterator<Item = NodeId> {
-        let is_rejoining = |id: NodeId, matched: Index| matched < self.barrier_index(id);
-        self.progress().filter(move |peer| is_rejoining(peer.id, peer.matched)).map(|peer| peer.id)
-    }
-
-    /// Limits the log retained for followers that are catching up. The replica's snapshot streams buffer
-    /// their backlog on disk.
-    #[doc(hidden)]
-    pub const fn limit_retained_log(&mut self, bytes: usize) {
-        self.retained_bytes_max = bytes;
-    }
-
     /// The size of the entries after `index`.
     #[doc(hidden)]
     pub fn log_bytes_after(&self, index: Index) -> usize {
@@ -70,5 +51,13 @@ impl Raft {
             self.log.compact(upto);
             self.measure_log();
         }
+    }
+
+    /// Replaces the random election timeout with this one, and restarts the timer.
+    #[cfg(feature = "_lessons")]
+    #[doc(hidden)]
+    pub fn fix_election_timeout(&mut self, now: quorate_machine::Time, timeout: core::time::Duration) {
+        self.election_timer.fix(timeout);
+        self.election_timer.restart_randomized(now);
     }
 }

@@ -12,16 +12,15 @@ use crate::{
     entry::Entries,
     id::Index,
     membership::members::{Members, has_membership_prefix},
-    state::Raft,
-    storage::snapshot::Snapshot,
+    snapshot::Snapshot,
+    state::RaftNode,
 };
 
-impl Raft {
+impl RaftNode {
     /// If both the snapshot and the committed entries after it exceed `log_bytes_max`, moves them into
     /// `replay`, which returns the chunks of the resulting state. The entries then count as delivered.
     ///
     /// Nothing is written: as after any compaction, the WAL stays valid until the next checkpoint.
-    /// For `quorate-replica`; not part of the public API.
     ///
     /// # Errors
     /// That of `replay`. The node has then lost its snapshot, and must be dropped without a checkpoint.
@@ -49,7 +48,7 @@ impl Raft {
 
         self.delivered = last.index;
         self.snapshots.discard_incoming();
-        self.shorten_log(Snapshot::new(last, parts));
+        self.shorten_log(Snapshot::from_raw(last, parts));
         Ok(())
     }
 

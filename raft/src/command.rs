@@ -3,13 +3,11 @@ use alloc::vec::Vec;
 use bytes::Bytes;
 use quorate_machine::NodeId;
 
-#[cfg(doc)]
-use super::Event;
 use crate::Index;
 #[cfg(doc)]
-use crate::Refusal;
+use crate::{Event, Refusal};
 
-/// A request to a [`RaftNode`](super::RaftNode). Each ends in exactly one [`Event`] with its tag: the one
+/// A request to a [`RaftNode`](crate::RaftNode). Each ends in exactly one [`Event`] with its tag: the one
 /// named below, [`Event::Rejected`] or [`Event::Unknown`].
 ///
 /// ```
@@ -49,6 +47,14 @@ pub enum Command {
         /// The application's state, of any size. It is stored and sent in chunks, without being copied.
         state: Bytes,
     },
+    /// Like [`Command::Compact`], for a state that is encoded in several buffers. They are the
+    /// [`parts`](crate::Snapshot::parts) of the snapshot, on every node.
+    CompactChunks {
+        /// The last index that was applied to the state.
+        upto: Index,
+        /// One or more chunks, each at most `snapshot_part_bytes_max` long.
+        chunks: Vec<Bytes>,
+    },
     /// Changes the membership by joint consensus, on any node. All changes in the list take effect together.
     ///
     /// Ends in [`Event::Proposed`] once the change has begun. New voters then catch up with the log. Until
@@ -67,8 +73,8 @@ pub enum Command {
     /// Transfers leadership to this voter, or with `None` to any that is up to date. Submit it to the leader,
     /// for example before you stop it. Proposals wait meanwhile.
     ///
-    /// Ends in [`Event::Done`] when this node follows the new leader, or in [`Event::Unknown`] after three
-    /// election timeouts. If no successor is ready within the first of them, this node remains the leader.
+    /// Ends in [`Event::Done`] when this node follows the new leader. Ends in [`Event::Unknown`] if no successor is
+    /// ready within an election timeout, so that this node remains the leader, and at the latest after three.
     /// Until the outcome, another transfer is rejected with [`Refusal::Busy`].
     #[doc(alias("transfer_leader", "TimeoutNow"))]
     TransferLeadership(Option<NodeId>),
@@ -98,7 +104,7 @@ pub enum Change {
     /// Adds a voter, promotes a learner, or changes a voter's address.
     AddVoter {
         /// Its id. If a node with another disk has ever had this id, start the new one with
-        /// [`Builder::rejoin`](super::Builder::rejoin), which makes that safe.
+        /// [`Builder::rejoin`](crate::Builder::rejoin), which makes that safe.
         id: NodeId,
         /// Where to reach it, in at most [`Members::ADDRESS_BYTES_MAX`](crate::Members::ADDRESS_BYTES_MAX)
         /// bytes.
@@ -109,7 +115,7 @@ pub enum Change {
     #[doc(alias = "non-voter")]
     AddLearner {
         /// Its id. If a node with another disk has ever had this id, start the new one with
-        /// [`Builder::rejoin`](super::Builder::rejoin), which makes that safe.
+        /// [`Builder::rejoin`](crate::Builder::rejoin), which makes that safe.
         id: NodeId,
         /// Where to reach it.
         address: Bytes,
@@ -122,7 +128,7 @@ pub enum Change {
 }
 
 impl Change {
-    pub(super) const fn id(&self) -> NodeId {
+    pub(crate) const fn id(&self) -> NodeId {
         let (Self::AddVoter { id, .. } | Self::AddLearner { id, .. } | Self::Remove { id }) = self;
         *id
     }

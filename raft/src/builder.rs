@@ -5,8 +5,10 @@ use bytes::Bytes;
 use quorate_machine::{NodeId, Time};
 use quorate_quorum::Voters;
 
-use super::{RaftNode, membership::Removal, snapshot::split};
-use crate::{Config, Image, Index, LogId, Members, MembersError, Raft, Record, RecoverError, Term};
+use crate::{
+    Chunk, Config, Image, Index, LogId, Members, MembersError, RaftNode, Record, RecoverError, Term,
+    snapshot::split,
+};
 
 /// The settings of a [`RaftNode`]. The defaults suit a local network.
 ///
@@ -28,7 +30,6 @@ use crate::{Config, Image, Index, LogId, Members, MembersError, Raft, Record, Re
 pub struct Builder {
     config: Config,
     initial: BTreeMap<NodeId, Bytes>,
-    lease_reads: bool,
     rejoin_stamp: Option<u64>,
 }
 
@@ -38,7 +39,7 @@ impl Builder {
     ///
     /// **The nodes that bootstrap the cluster must all list exactly those nodes.** A node that joins later may
     /// list any other nodes, such as only the leader, and waits until a member
-    /// [adds](super::Command::ChangeMembership) it. **It must never list itself**, or it could bootstrap a second
+    /// [adds](crate::Command::ChangeMembership) it. **It must never list itself**, or it could bootstrap a second
     /// cluster. Once the log has the membership, that overrides the list.
     ///
     /// ```
@@ -129,19 +130,11 @@ impl Builder {
         self
     }
 
-    /// Enables leader leases: a leader serves reads without a round trip, for three quarters of an election
-    /// timeout after a quorum has confirmed it. Off by default. Set it on **all** nodes, with the same
-    /// election timeout. A node then does not vote for an election timeout after its start, which delays a
-    /// leadership transfer that needs its vote.
-    ///
-    /// **Reads can then be stale if clocks are wrong**: if one node's clock runs a third faster than
-    /// another's, or stands still while a virtual machine is suspended. Without leases, clocks cannot make a
-    /// read wrong. The `now` of each call must be fresh, too: read the clock after you have waited for an
-    /// input.
+    /// Enables leader leases, as [`Config::lease_reads`] describes. **Reads can then be stale if clocks are wrong.**
     #[must_use]
     #[doc(alias("LeaseBased", "leader_lease"))]
     pub const fn lease_reads(mut self, enabled: bool) -> Self {
-        self.lease_reads = enabled;
+        self.config.lease_reads = enabled;
         self
     }
 
@@ -150,7 +143,7 @@ impl Builder {
     /// except on the initial members when they bootstrap the cluster.
     ///
     /// The node waits until the others have committed a new entry without it, and then catches up.
-    /// [`Raft::is_rejoining`] is true until then. It waits forever if half of the voters or more have lost their
+    /// [`RaftNode::is_rejoining`] is true until then. It waits forever if half of the voters or more have lost their
     /// WAL, so a cluster needs at least three.
     ///
     /// **The process with the lost WAL and [its messages](quorate_machine::driving#checklist) must be gone, and
@@ -221,28 +214,13 @@ impl Builder {
             image.rejoin_if_empty(stamp);
         }
 
-        let mut raft = Raft::recover_member(self.config, image, seed, now)?;
-        raft.membership.set_initial_addresses(&self.initial);
-        if self.lease_reads {
-            raft.use_leases(now);
-        }
+        let mut raft = RaftNode::from_image(self.config, self.initial, image, seed, now)?;
         raft.campaign_if_sole_voter(now);
-
-        Ok(RaftNode {
-            raft,
-            initial: self.initial,
-            changes: Vec::new(),
-            removal: Removal::NotExpected,
-            leader_seen_at: now,
-            transfer: None,
-            request: None,
-            timer: Time::MAX,
-            follow_up_bytes: 0,
-        })
+        Ok(raft)
     }
 
     /// The first records of a **new** cluster that begins with this `state`, as in
-    /// [`Command::Compact`](super::Command::Compact). Write them to an empty WAL, start this node from it, and
+    /// [`Command::Compact`](crate::Command::Compact). Write them to an empty WAL, start this node from it, and
     /// then add the others. It migrates existing data, or [continues after a lost
     /// majority](crate::guide::advanced_topics#starting-from-existing-state).
     ///
@@ -265,15 +243,14 @@ impl Builder {
         }
 
         let last = LogId { term: last.term.max(Term(1)), index: last.index.max(Index(1)) };
-        let mut members = Members::initial(voters.clone());
-        members.set_initial_addresses(&self.initial);
+        let members = Members::initial(voters.clone(), &self.initial);
         let mut chunks = split(&state.into(), *snapshot_part_bytes_max);
         chunks.push(members.at_index(last.index).encode());
 
         let parts = u32::try_from(chunks.len()).unwrap_or(u32::MAX);
         let mut records = Vec::new();
         for (part, bytes) in (0..parts).zip(chunks) {
-            records.push(Record::Part { last, part, bytes });
+            records.push(Record::Part { last, part, bytes: Chunk(bytes) });
         }
         records.push(Record::Snapshot { last, parts, base: last, keep: false });
         // The term comes last, because recovery rejects the other records without it.
@@ -282,10 +259,9 @@ impl Builder {
     }
 }
 
-/// For a configuration that was read from a file, or that a [`Raft`] has used so far. Its `voters` are the
-/// initial members, without addresses. If that `Raft` used leases, also set [`Builder::lease_reads`].
+/// For a configuration that was read from a file. Its `voters` are the initial members, without addresses.
 impl From<Config> for Builder {
     fn from(config: Config) -> Self {
-        Self { config, initial: BTreeMap::new(), lease_reads: false, rejoin_stamp: None }
+        Self { config, initial: BTreeMap::new(), rejoin_stamp: None }
     }
 }

@@ -1,5 +1,5 @@
-//! How the WAL holds the state of a rejoin. The released records cannot change, so the state is encoded in the
-//! incarnation, whose two highest bits a count of starts never reaches. Only this file knows the encoding.
+//! What stored data needs. A WAL holds the state of a rejoin in the incarnation, whose two highest bits a count of
+//! starts never reaches. Only this file knows that encoding.
 //!
 //! | highest bits | the node | the other 62 bits |
 //! |---|---|---|
@@ -15,11 +15,10 @@
 //! the end of the log. The whole term follows from the node's current term, which is at least as high.
 
 use crate::{
-    effects::Effects,
     entry::Entries,
     id::{Index, LogId, Term},
     membership::rejoin::Rejoin,
-    state::Raft,
+    state::{Out, RaftNode},
     storage::{
         disk::Mark,
         record::{Image, Record},
@@ -39,7 +38,7 @@ impl Image {
     /// Marks an empty image as that of a node which has lost its WAL, and leaves any other unchanged. Use it where
     /// there is no builder, as in `on_leader` of `quorate-replica`.
     ///
-    /// This is the low-level form of [`Builder::rejoin`](crate::node::Builder::rejoin), and **has the same
+    /// This is the low-level form of [`Builder::rejoin`](crate::Builder::rejoin), and **has the same
     /// conditions**: the old process and its messages must be gone, and `stamp` must be new for this node.
     pub fn rejoin_if_empty(&mut self, stamp: u64) {
         if *self == Self::default() {
@@ -77,10 +76,10 @@ pub(crate) fn next_incarnation(previous: u64, rejoin: Rejoin) -> u64 {
     }
 }
 
-impl Raft {
+impl RaftNode {
     /// Begins the first incarnation after the barrier. Its record comes last, so a node that crashes before it
     /// is durable requests the barrier again.
-    pub(crate) fn persist_barrier(&mut self, barrier: LogId, out: &mut impl Effects) {
+    pub(crate) fn persist_barrier(&mut self, barrier: LogId, out: &mut Out) {
         self.persist_entries(self.log.last_index().next(), &Entries::new(), barrier.index, out);
 
         let index_bits = (barrier.index.0 << INDEX_SHIFT) & !STATE_MASK;
