@@ -72,8 +72,7 @@ fn progress_follows_a_node_from_unreachable_over_a_snapshot_to_caught_up() {
     assert_eq!(seen(&lab, follower), (Index(1), Some(false), false));
 }
 
-/// The worst case for the encoding: as many voters as possible, on both sides of a joint quorum, with the
-/// longest ids.
+/// The worst case for the encoding: as many voters as possible, with the longest ids.
 #[test]
 fn no_encoded_message_or_record_exceeds_the_limit() {
     const LIMIT: usize = 2_000;
@@ -95,10 +94,10 @@ fn no_encoded_message_or_record_exceeds_the_limit() {
         lab.start(*id, config(*id)).unwrap();
     }
     lab.run(SECOND);
-    lab.submit(up[0], Command::ChangeVoters(Voters::joint(ids.clone(), ids.clone()).unwrap()));
+    lab.submit(up[0], Command::ChangeVoters(voters.clone()));
     lab.run(SECOND);
     let leader = leader_of(&lab, up).unwrap();
-    assert!(lab.node(leader).unwrap().voters().is_joint());
+    assert!(lab.node(leader).unwrap().status().epoch > Index::ZERO);
     let follower = *up.iter().find(|id| **id != leader).unwrap();
     let Config { proposal_bytes_max, snapshot_part_bytes_max, .. } = config(leader);
     for id in [leader, follower] {

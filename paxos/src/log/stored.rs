@@ -65,7 +65,8 @@ impl Log {
             return;
         }
 
-        if self.initial_voters == InitialVoters::Evident && is_ambiguous(snapshot) {
+        let needs_finding = is_ambiguous(snapshot) || self.ballots.promised() == Ballot::ZERO;
+        if self.initial_voters == InitialVoters::Evident && needs_finding {
             self.initial_voters = InitialVoters::Confirmed;
             out.note(self.incarnation_record());
         } else if self.initial_voters != InitialVoters::Evident && !self.incarnation.has_started() {

@@ -257,3 +257,73 @@ pub fn two_lists_with_too_many_voters_are_rejected() {
     let error = Log::recover(config, stored(&[1, 2]), 7, Time::ZERO).err();
     assert_eq!(error, Some(RecoverError::VotersInDoubt { stored: Arc::new(voters(&[1, 2])) }));
 }
+
+/// Nodes 4 and 5 are started correctly as joining nodes, and later with the wrong list of node 1.
+#[test]
+pub fn joining_nodes_that_a_leader_in_doubt_names_do_not_vote() {
+    let mut lab = Lab::with(&[], &[], |_| {});
+    for node in 1..=3 {
+        lab.net.replace_disk(id(node), stored(&[1, 2, 3]));
+    }
+    start(&mut lab, 1, &[1, 4, 5]);
+    for node in [2, 3] {
+        lab.start_with(Config::new(id(node), voters(&[1, 2, 3])).with_election_timeout(3 * ELECTION));
+    }
+    for node in [4, 5] {
+        lab.join(id(node), &[1]);
+    }
+    lab.pass(20 * ELECTION);
+    assert!(commits(&mut lab, 2));
+
+    // The first start with the wrong list reaches node 1, and the second does not.
+    for _ in 0..2 {
+        for node in [4, 5] {
+            start(&mut lab, node, &[1, 4, 5]);
+        }
+        lab.pass(20 * ELECTION);
+        lab.allow(|from, to, _| (from >= 4) == (to >= 4));
+    }
+    assert!(!commits(&mut lab, 4));
+}
+
+/// Node 1 fetches the entries from the other follower.
+#[test]
+pub fn the_recorded_voters_of_a_node_without_a_promise_survive_its_compaction() {
+    let mut lab = cluster(&[2, 3], &Image::default(), &[1, 2, 3]);
+    let leader = lab.elect().0;
+    assert!(commits(&mut lab, leader));
+    lab.allow(move |from, to, _| (from, to) != (leader, 1) && (from, to) != (1, leader));
+    start(&mut lab, 1, &[1, 2, 3]);
+    lab.pass(10 * ELECTION);
+    lab.compact(id(1), "state");
+    lab.pass(ELECTION);
+
+    let image = lab.net.disk(id(1)).expect("a valid WAL").clone();
+    assert_eq!(image.promised, Ballot::ZERO);
+    assert!(image.base > LogId::ZERO);
+    assert_eq!(*recover(image, &[2, 3]).voters(), voters(&[1, 2, 3]));
+}
+
+#[test]
+pub fn a_node_in_doubt_counts_for_the_reads_of_its_leader() {
+    let mut lab = cluster(&[2, 3], &stored(&[1, 2, 3]), &[1, 2, 3]);
+    let leader = lab.elect();
+    lab.net.replace_disk(id(1), stored(&[1]));
+    start(&mut lab, 1, &[1, 2, 3]);
+    lab.pass(ELECTION);
+    lab.net.crash(if leader == id(2) { id(3) } else { id(2) });
+    assert!(commits(&mut lab, leader.0));
+
+    let read = lab.net.submit(leader, Command::Read);
+    lab.pass(ELECTION);
+    assert_eq!(outcome(&lab, leader, read), Some("readable"));
+}
+
+/// The cluster would depend on a majority of each list, even after the doubt.
+#[test]
+pub fn a_change_to_joint_voters_is_rejected() {
+    let (mut lab, leader) = Lab::with_leader(3);
+    let change = lab.net.submit(leader, Command::ChangeVoters(both(&[1], &[1, 2, 3])));
+    lab.pass(5 * ELECTION);
+    assert_eq!(outcome(&lab, leader, change), Some("refused"));
+}

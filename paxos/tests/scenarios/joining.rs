@@ -149,12 +149,16 @@ pub fn an_interrupted_snapshot_does_not_corrupt_the_wal() {
 
 #[test]
 pub fn a_node_that_adds_itself_sends_itself_no_invitation() {
-    let (mut lab, leader) = Lab::with_leader(3);
+    // Before the first membership change, a joining node would ignore the heartbeat.
+    let (mut lab, first_leader) = Lab::with_leader(3);
+    lab.change_voters(first_leader, &[1, 2, 3]);
+    lab.pass(5 * ELECTION);
+    let leader = lab.elect();
     let follower = others(leader)[0];
     lab.allow(move |_, to, _| to != follower.0);
     let heartbeat = lab.intercept(leader.0, follower.0, |body| matches!(body, Body::Accept { .. }));
     lab.join(id(4), &[1, 2, 3]);
-    lab.pass(ELECTION / 10);
+    lab.pass(5 * ELECTION);
 
     forbid_messages_to_self(&mut lab);
     lab.change_voters(id(4), &[1, 2, 3, 4]);
