@@ -51,8 +51,8 @@ pub enum Command {
         node: NodeId,
     },
     /// Forgets the ended transactions of a coordinator, if enough have accumulated. It ends in [`Event::Noted`].
-    /// Every message of the coordinator does this too, so you need the command only to free the last transactions
-    /// before a long idle period.
+    /// Every message of the coordinator does this too, so you need the command only before a long idle period.
+    /// It leaves the last few transactions, unless [`Config::forget_at_once`](super::Config::forget_at_once) is set.
     Forget {
         /// The coordinator.
         node: NodeId,
