@@ -85,7 +85,7 @@ pub(crate) fn find_initial_voters(image: &mut Image, config: &Config) -> Initial
     };
     let has_promised = image.promised != Ballot::ZERO;
     let has_voted_at_first = image.vote.epoch == Index::ZERO && image.vote.ballot != Ballot::ZERO;
-    let Some(snapshot) = &mut image.snapshot else { return InitialVoters::Evident };
+    let Some(snapshot) = &mut image.snapshot else { return recorded };
 
     if recorded == InitialVoters::Confirmed || !snapshot.epoch.is_initial() {
         return recorded;

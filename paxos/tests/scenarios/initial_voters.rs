@@ -327,3 +327,11 @@ pub fn a_change_to_joint_voters_is_rejected() {
     lab.pass(5 * ELECTION);
     assert_eq!(outcome(&lab, leader, change), Some("refused"));
 }
+
+/// The confirmation is written before the snapshot that needs it.
+#[test]
+pub fn a_confirmation_survives_a_crash_that_loses_its_snapshot() {
+    let confirmed = checkpoint(&recover(stored(&[1, 2, 3]), &[1, 2, 3]));
+    let image = Image { incarnation: confirmed.incarnation, ..Image::default() };
+    assert_eq!(checkpoint(&recover(image.clone(), &[1, 2, 3])), image);
+}

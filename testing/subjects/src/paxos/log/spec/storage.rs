@@ -123,6 +123,10 @@ impl NodeStep<'_> {
         Ok(())
     }
 
+    pub(super) const fn repeat_incarnation(&self, number: u64) -> Checked {
+        rule(number == self.state().incarnation, "only a start changes the incarnation")
+    }
+
     /// Checks that the incarnation in a request is durable. Otherwise the node could reuse it after a
     /// restart, and mistake an old response for a new one.
     pub(super) const fn use_incarnation(&self, number: u64) -> Checked {
