@@ -24,7 +24,7 @@ pub(crate) fn raft_is_linearizable() {
     search(
         OnRaft::new(2, 2, &[Chore::Elect]),
         Scope::PLAIN,
-        Budget { chores: 1, ..WRITE },
+        Budget { chores: 1, ..WRITE_AND_READ },
         "a second leader",
     );
 }
