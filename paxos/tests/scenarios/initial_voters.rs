@@ -335,3 +335,18 @@ pub fn a_confirmation_survives_a_crash_that_loses_its_snapshot() {
     let image = Image { incarnation: confirmed.incarnation, ..Image::default() };
     assert_eq!(checkpoint(&recover(image.clone(), &[1, 2, 3])), image);
 }
+
+/// Nodes 1 and 2 are a majority of both lists.
+#[test]
+pub fn a_joining_node_does_not_follow_a_leader_in_doubt() {
+    let mut lab = Lab::with(&[], &[], |_| {});
+    for node in [1, 2] {
+        lab.net.replace_disk(id(node), stored(&[1, 2, 3]));
+        start(&mut lab, node, &[1, 2, 4]);
+    }
+    lab.join(id(4), &[1, 2]);
+    lab.pass(5 * ELECTION);
+
+    assert!(commits(&mut lab, 1));
+    assert_eq!(lab.net.disk(id(4)).expect("a valid WAL").promised, Ballot::ZERO);
+}

@@ -146,7 +146,6 @@ impl Process {
         }
     }
 
-    #[expect(clippy::wildcard_enum_match_arm, reason = "the other commands are those of an operator")]
     fn submit(&mut self, command: Command, sent: &mut Vec<Envelope>) {
         let tag = Tag(self.caller.begun as u64);
         match command {
