@@ -29,8 +29,8 @@ async fn append(data: &Path, line: &'static str) -> Vec<Bytes> {
             if let Output::Emit(Event::Restore { snapshot }) = &output {
                 found = snapshot.parts().to_vec();
             } else if let Output::Emit(Event::Committed { entries, .. }) = &output {
-                found.extend(entries.iter().filter_map(|entry| entry.payload.data().cloned()));
-                if found.last().is_some_and(|last| last == line) {
+                found.extend(entries.data().cloned());
+                if entries.data().any(|data| data == line) {
                     node.inbox().stop().unwrap();
                 }
             }
