@@ -10,7 +10,9 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use quorate_machine::{Durable, Effect, EffectOf, Input, InputOf, Machine, NodeId, OutboxOf, Tag, Time};
+use quorate_machine::{
+    Durable, Effect, EffectOf, Input, InputOf, Machine, NodeId, OutboxOf, Seed, Tag, Time,
+};
 use quorate_quorum::Voters;
 use quorate_replica::on_leader::{self, Group, OnLeader, Outside};
 use quorate_txn::commit::{self, Command, Commit, Config, Event, Outcome, Vote};
@@ -84,14 +86,16 @@ impl Node {
         };
 
         let image = quorate_raft::Image::default();
-        let node = OnLeader::recover(config, image, id.0, Time::ZERO).expect("a valid configuration");
+        let node =
+            OnLeader::recover(config, image, Seed::random(), Time::ZERO).expect("a valid configuration");
         Self::Computer(Box::new(node), OutboxOf::<OnLeader<Commit>>::new())
     }
 
     fn bank(id: NodeId, members: &[NodeId]) -> Self {
         let config = (Config::new(id), Group { id: COORDINATOR, members: members.to_vec() });
         let image = commit::Image::default();
-        let node = Outside::recover(config, image, id.0, Time::ZERO).expect("a valid configuration");
+        let node =
+            Outside::recover(config, image, Seed::random(), Time::ZERO).expect("a valid configuration");
         Self::Bank(Box::new(node), OutboxOf::<Outside<Commit>>::new())
     }
 

@@ -56,7 +56,6 @@ async fn run(node: NodeId) -> Result<(), Box<dyn Error>> {
         identity: Identity { cluster: "setting".into(), node },
         data: format!("quorate-data/setting-{}", node.0).into(),
         peers: nodes.into_iter().zip(addresses).filter(|(id, _)| *id != node).collect(),
-        seed: 42,
         limits: Limits::default(),
     };
 

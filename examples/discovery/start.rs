@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, sync::Arc, sync::mpsc, thread, time::Duration};
 
 use quorate_gossip::{self as gossip, Gossip};
 use quorate_journal::{Durable, Folder, Identity, Limits, Runner};
-use quorate_machine::{Either::First, Time};
+use quorate_machine::{Either::First, Seed, Time};
 use quorate_raft::node::Builder;
 
 use super::{Options, Result, cluster::ClusterId, console::Console, driver::Driver};
@@ -20,7 +20,7 @@ const BOOTSTRAP_REMEDY: &str = "To run the node in an existing cluster, start it
 pub(super) fn run(options: &Options) -> Result<()> {
     let Options { id, address, ref directory, bootstrap, .. } = *options;
     let gossip = gossip::Config::new(id, address.to_string());
-    Gossip::recover(gossip.clone(), (), 0, Time::ZERO)?; // an invalid id must leave no directory
+    Gossip::recover(gossip.clone(), (), Seed::random(), Time::ZERO)?; // an invalid id must leave no directory
 
     let explain = |error| if bootstrap { format!("{error}. {BOOTSTRAP_REMEDY}").into() } else { error };
     let cluster = find_cluster(options).map_err(explain)?;

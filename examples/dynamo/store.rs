@@ -9,7 +9,7 @@ use std::{
     hash::{Hash, Hasher},
 };
 
-use quorate_machine::{Clock, Durable, Input, InputOf, Machine, NodeId, OutboxOf, Rng, Tag, Time};
+use quorate_machine::{Clock, Durable, Input, InputOf, Machine, NodeId, OutboxOf, Rng, Seed, Tag, Time};
 
 use self::request::Request;
 use super::{
@@ -123,8 +123,8 @@ impl Durable for Store {
         Ok(())
     }
 
-    fn recover(id: NodeId, (): (), seed: u64, now: Time) -> Result<Self, Infallible> {
-        let mut rng = Rng::new(seed);
+    fn recover(id: NodeId, (): (), seed: Seed, now: Time) -> Result<Self, Infallible> {
+        let mut rng = Rng::new(seed.number());
         let replica = Replica::new(id, Rng::new(rng.draw()));
         let clock = Clock::starting(now);
         Ok(Self {

@@ -4,7 +4,6 @@
 use std::{
     collections::BTreeMap,
     error::Error,
-    hash::{BuildHasher, RandomState},
     io::{self, Write as _},
     net::{SocketAddr, UdpSocket},
     sync::mpsc::{self, Receiver, Sender, SyncSender},
@@ -16,7 +15,7 @@ use quorate_gossip as gossip;
 use quorate_machine::{
     Durable, Effect,
     Either::{First, Second},
-    Machine, NodeId, Stepper, Time,
+    Machine, NodeId, Seed, Stepper, Time,
 };
 
 use super::{
@@ -53,8 +52,8 @@ pub(super) fn run(arguments: &[String]) -> Result<()> {
     let socket = UdpSocket::bind(parse_address(address)?);
     let socket = socket.map_err(|error| format!("cannot listen on {address}: {error}"))?;
     let address = socket.local_addr()?;
-    let seed = RandomState::new().hash_one(()); // it must differ at every start
-    let pair = Node::recover(node::config(id, address.to_string()), Default::default(), seed, Time::ZERO)?;
+    let pair =
+        Node::recover(node::config(id, address.to_string()), Default::default(), Seed::random(), Time::ZERO)?;
     let mut node = Stepper::new(pair);
     node.submit(Time::ZERO, First(gossip::Command::Join(seed_addresses)));
     writeln!(io::stdout(), "{id} listens on {address}")?;

@@ -5,7 +5,7 @@ use std::{
     time::Duration,
 };
 
-use quorate_machine::{Durable as _, Effect, Fleet, FleetEvent, Keyed, Stepper, Tag, Time};
+use quorate_machine::{Durable as _, Effect, Fleet, FleetEvent, Keyed, Seed, Stepper, Tag, Time};
 use quorate_raft::Ignored;
 use quorate_raft::node::{Builder, Command, Event, RaftNode};
 use serde::{Deserialize, Serialize};
@@ -74,8 +74,7 @@ impl Node {
         let mut wal_sizes = BTreeMap::new();
         for group in 0..groups {
             let (image, current) = storage.load(group)?;
-            // Each group has its own seed. Otherwise the same node would win all elections.
-            let member = builder.clone().start(image, getrandom::u64()?, Time::ZERO)?;
+            let member = builder.clone().start(image, Seed::random(), Time::ZERO)?;
             let checkpoint = checkpoint_of(&member)?.iter().map(Vec::len).sum();
             wal_sizes.insert(group, WalSize { current, checkpoint });
             fleet.insert(group, member);

@@ -29,11 +29,10 @@ pub(crate) mod tcp;
 pub(crate) mod transfer;
 
 use std::collections::BTreeMap;
-use std::hash::{BuildHasher, RandomState};
 use std::net::{SocketAddr, TcpListener};
 use std::{env, path::PathBuf, process::ExitCode, str::FromStr, sync::mpsc, time::Duration};
 
-use quorate_raft::node::{Builder, Image, NodeId, Time};
+use quorate_raft::node::{Builder, Image, NodeId, Seed, Time};
 
 use self::database::Database;
 use self::driver::{Driver, LockedPath};
@@ -83,9 +82,9 @@ pub(crate) fn run(options: Options) -> Result<()> {
         .map_err(|error| format!("cannot use {}: {error}", directory.display()))?;
     transfer::delete_unfinished()?;
 
-    let seed = RandomState::new().hash_one(own.id);
+    let seed = Seed::random();
     if !is_new {
-        builder = builder.rejoin(seed);
+        builder = builder.rejoin(seed.number());
     }
     let database = Database::open(&own.cluster)?;
     let wal = LockedPath::lock(WAL)?;
@@ -125,7 +124,7 @@ impl Options {
             });
 
         // Invalid settings must fail before `new` has filled the directory.
-        builder.clone().start(Image::default(), 0, Time::ZERO)?;
+        builder.clone().start(Image::default(), Seed::random(), Time::ZERO)?;
 
         let own = Identity { cluster: (*list).to_owned(), id, address };
         Ok(Self {

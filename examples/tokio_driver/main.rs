@@ -27,7 +27,7 @@ use std::{
     },
 };
 
-use quorate_machine::{Durable, NodeId, Time};
+use quorate_machine::{Durable, NodeId, Seed, Time};
 use quorate_raft::node::{Builder, Command, Event, Image, RaftNode};
 use tokio::{sync::mpsc, task::JoinHandle};
 
@@ -113,7 +113,7 @@ fn recover(id: NodeId, wal: &MemoryWal) -> Result<RaftNode, Box<dyn Error>> {
     // This network needs no addresses. The log is tiny, so that snapshots come early.
     let members = IDS.map(|id| (id, ""));
     let builder = Builder::new(id, members)?.configure(|config| config.log_bytes_max = 4_000);
-    Ok(builder.start(image, rand::random(), Time::ZERO)?)
+    Ok(builder.start(image, Seed::random(), Time::ZERO)?)
 }
 
 async fn cut_power(nodes: Vec<Node>) -> io::Result<Vec<MemoryWal>> {

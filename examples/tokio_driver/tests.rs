@@ -8,7 +8,7 @@ use std::{
     },
 };
 
-use quorate_machine::{Durable, NodeId, Tag, Time};
+use quorate_machine::{Durable, NodeId, Seed, Tag, Time};
 use quorate_raft::node::{Builder, Command, Event, RaftNode};
 use tokio::sync::mpsc;
 
@@ -71,7 +71,7 @@ mod sagas {
     #[test]
     fn a_saga_stays_in_the_wal_until_its_outcome_is_handled() {
         let config = Config::new(NodeId(1), vec![Plan::new("trip").stage([Step::undoable("hotel")])]);
-        let node = Executor::recover(config, Image::default(), 0, Time::ZERO).unwrap();
+        let node = Executor::recover(config, Image::default(), Seed::from_parts(0, 0), Time::ZERO).unwrap();
         let records = Arc::default();
         let app = Crashing(vec![Command::Start { plan: "trip", input: "ann".into() }]);
         let (_client, requests) = Client::<Executor>::new();
@@ -126,7 +126,7 @@ mod records_without_tickets {
         fn absorb((): &mut (), (): ()) -> Result<(), Infallible> {
             Ok(())
         }
-        fn recover(notes: Self, (): (), _: u64, _: Time) -> Result<Self, Infallible> {
+        fn recover(notes: Self, (): (), _: Seed, _: Time) -> Result<Self, Infallible> {
             Ok(notes)
         }
         fn checkpoint(&self, _: &mut dyn FnMut(())) {
@@ -190,7 +190,7 @@ fn a_replay_does_not_sleep_between_batches() {
     let entry = Entry { term: Term(1), payload: Payload::Data(vec![0; 1000].into()) };
     let entries = (0..BATCHES).map(|_| entry.clone()).collect();
     let image = Image { term: Term(1), entries, committed: Index(BATCHES), ..Image::default() };
-    let node = sole_voter().max_message_bytes(1400).start(image, 7, Time::ZERO).unwrap();
+    let node = sole_voter().max_message_bytes(1400).start(image, Seed::from_parts(7, 0), Time::ZERO).unwrap();
     let (client, requests) = Client::<RaftNode>::new();
     let mut client = Some(client);
     let app = Observer(|node: &RaftNode| {
@@ -215,7 +215,8 @@ async fn a_burst_waits_in_front_of_the_state_machine() {
         calls.spawn(async move { client.call(command, PAYLOAD_BYTES).await });
     }
 
-    let node = sole_voter().start(quorate_raft::Image::default(), 7, Time::ZERO).unwrap();
+    let node =
+        sole_voter().start(quorate_raft::Image::default(), Seed::from_parts(7, 0), Time::ZERO).unwrap();
     let mut in_flight_max = 0;
     let app = Observer(|node: &RaftNode| in_flight_max = node.status().outstanding.max(in_flight_max));
     drive(node, Disk(Arc::default()), app, mpsc::channel(1).1, requests).await.unwrap();
@@ -273,7 +274,8 @@ impl<R> Wal<R> for FailingDisk {
 
 #[tokio::test]
 async fn a_failed_sync_stops_the_node_and_acknowledges_nothing() {
-    let node = sole_voter().start(quorate_raft::Image::default(), 7, Time::ZERO).unwrap();
+    let node =
+        sole_voter().start(quorate_raft::Image::default(), Seed::from_parts(7, 0), Time::ZERO).unwrap();
     let (client, requests) = Client::<RaftNode>::new();
     let driver = drive(node, FailingDisk, Observer(|_: &RaftNode| {}), mpsc::channel(1).1, requests);
 

@@ -9,7 +9,7 @@
 
 use std::{collections::BTreeMap, convert::Infallible, hash, time::Duration};
 
-use quorate_machine::{Durable, Input, InputOf, Lab, Machine, NodeId, OutboxOf, Rng, Time};
+use quorate_machine::{Durable, Input, InputOf, Lab, Machine, NodeId, OutboxOf, Rng, Seed, Time};
 
 const PROTOCOL_PERIOD: Duration = Duration::from_secs(1);
 /// How long to wait for a direct ack before probing indirectly.
@@ -196,10 +196,18 @@ impl Durable for Member {
         match record {}
     }
 
-    fn recover((id, all): Self::Config, (): (), seed: u64, now: Time) -> Result<Self, Infallible> {
+    fn recover((id, all): Self::Config, (): (), seed: Seed, now: Time) -> Result<Self, Infallible> {
         let known = Known { claim: Claim { incarnation: 0, state: State::Alive }, since: now, sent: 0 };
         let members = all.into_iter().map(|id| (id, known)).collect();
-        Ok(Self { id, members, period: 0, probed: None, is_indirect: true, due: now, rng: Rng::new(seed) })
+        Ok(Self {
+            id,
+            members,
+            period: 0,
+            probed: None,
+            is_indirect: true,
+            due: now,
+            rng: Rng::new(seed.number()),
+        })
     }
 
     fn checkpoint(&self, _: &mut dyn FnMut(Infallible)) {}

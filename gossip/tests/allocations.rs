@@ -2,7 +2,7 @@
 
 use std::{alloc::System, process::ExitCode, time::Duration};
 
-use quorate_gossip::{Builder, Command, NodeId, Stepper, Time};
+use quorate_gossip::{Builder, Command, NodeId, Seed, Stepper, Time};
 use quorate_sim::harness::{run_tests, test};
 use stats_alloc::{INSTRUMENTED_SYSTEM, Region, StatsAlloc};
 
@@ -16,7 +16,7 @@ fn main() -> ExitCode {
 
 fn a_reused_key_takes_constant_memory() {
     let builder = Builder::lan(NodeId(1), "1").tombstone_ttl(Duration::from_secs(60));
-    let mut node = Stepper::new(builder.start(1, Time::ZERO).expect("valid settings"));
+    let mut node = Stepper::new(builder.start(Seed::from_parts(1, 0), Time::ZERO).expect("valid settings"));
     let mut write_and_delete = || {
         for _ in 0..100 {
             node.submit(Time::ZERO, Command::Set { key: "key".into(), value: Some("value".into()) });

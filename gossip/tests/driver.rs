@@ -4,8 +4,8 @@ use core::time::Duration;
 use std::{cell::Cell, rc::Rc};
 
 use quorate_gossip::{
-    Body, Builder, Claim, Command, Effect, Errand, Event, Gossip, Lab, Message, NodeId, Status, Stepper,
-    Time, Version,
+    Body, Builder, Claim, Command, Effect, Errand, Event, Gossip, Lab, Message, NodeId, Seed, Status,
+    Stepper, Time, Version,
 };
 
 pub(crate) const SECOND: Duration = Duration::from_secs(1);
@@ -33,12 +33,12 @@ pub(crate) fn lan() -> Builder {
 }
 
 pub(crate) fn lone_node(seed: u64) -> Stepper<Gossip> {
-    Stepper::new(lan().start(seed, Time::ZERO).expect("valid settings"))
+    Stepper::new(lan().start(Seed::from_parts(seed, 0), Time::ZERO).expect("valid settings"))
 }
 
 /// A node that knows `others` members, none of which ever responds. It has no updates to gossip.
 pub(crate) fn node_among(builder: Builder, others: u64) -> Stepper<Gossip> {
-    let mut node = Stepper::new(builder.start(1, Time::ZERO).expect("valid settings"));
+    let mut node = Stepper::new(builder.start(Seed::from_parts(1, 0), Time::ZERO).expect("valid settings"));
     let claims = (2..2 + others).map(up).collect();
     receive_at(&mut node, 0, Body::Compared { more: false }, claims);
     node

@@ -4,7 +4,8 @@ use core::time::Duration;
 use std::{cell::Cell, collections::BTreeMap, rc::Rc};
 
 use quorate_gossip::{
-    Body, Builder, Claim, Command, Effect, Event, Gossip, Lab, Message, NodeId, Status, Stepper, Time, Why,
+    Body, Builder, Claim, Command, Effect, Event, Gossip, Lab, Message, NodeId, Seed, Status, Stepper, Time,
+    Why,
 };
 use quorate_machine::Rng;
 
@@ -154,7 +155,7 @@ pub(crate) fn the_longest_messages_fit_into_a_quic_datagram() {
     let address = "x".repeat(260);
     let builder =
         Builder::lan(NodeId(id), address.clone()).configure(|config| config.message_bytes_max = 1_100);
-    let mut node = Stepper::new(builder.start(1, Time::ZERO).expect("valid settings"));
+    let mut node = Stepper::new(builder.start(Seed::from_parts(1, 0), Time::ZERO).expect("valid settings"));
     assert!((0..1_100).rev().any(|bytes| {
         node.submit(Time::ZERO, Command::Set { key: "key".into(), value: Some(vec![0; bytes].into()) });
         node.machine().published(NodeId(id)).count() == 1

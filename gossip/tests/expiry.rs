@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 
 use quorate_gossip::{
     Body, Builder, Bytes, Claim, Command, Effect, Event, Gossip, Input, InputOf, Machine, Message, NodeId,
-    Outbox, Refusal, Status, Tag, Time,
+    Outbox, Refusal, Seed, Status, Tag, Time,
 };
 use quorate_machine::Rng;
 use quorate_sim::depth;
@@ -34,7 +34,7 @@ impl Peer {
         let builder = Builder::lan(NodeId(id), id.to_string())
             .configure(|config| config.state_bytes_max = state_bytes_max);
         let builder = if NodeId(id) == PUBLISHER { builder.tombstone_ttl(TTL) } else { builder };
-        let gossip = builder.start(id, Time::ZERO).expect("valid settings");
+        let gossip = builder.start(Seed::from_parts(id, 0), Time::ZERO).expect("valid settings");
         Self { gossip, now: Time::ZERO, want: None, changes: Vec::new(), refusal: None }
     }
 

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use quorate_gossip::{Body, Command, Config, Event, Gossip, Message, Refusal};
-use quorate_machine::{Chance, Durable, NodeId, Rng, Tag, Time};
+use quorate_machine::{Chance, Durable, NodeId, Rng, Seed, Tag, Time};
 use quorate_sim::{Around, Crowd};
 use quorate_subjects::gossip::Driven;
 
@@ -126,9 +126,9 @@ impl Fleet {
         (self.adjust)(&mut config);
         let seed = self.rng.below(u64::MAX);
         let machine = if self.is_checked {
-            Driven::checked(config, None, seed, self.crowd.now())
+            Driven::checked(config, None, Seed::from_parts(seed, 0), self.crowd.now())
         } else {
-            Driven::recover(config.into(), (), seed, self.crowd.now())
+            Driven::recover(config.into(), (), Seed::from_parts(seed, 0), self.crowd.now())
         };
 
         let number = self.crowd.start(NodeId(id), machine.expect("a valid configuration"));

@@ -5,7 +5,7 @@ use std::{cell::Cell, collections::BTreeSet, rc::Rc};
 
 use bytes::Bytes;
 use quorate_gossip::{Command, Config, Event, Gossip, Message, Refusal, Why};
-use quorate_machine::{Chance, Durable, NodeId, Rng, Tag, Time};
+use quorate_machine::{Chance, Durable, NodeId, Rng, Seed, Tag, Time};
 use quorate_sim::{Around, Crowd, depth};
 use quorate_subjects::gossip::Driven;
 
@@ -81,7 +81,8 @@ impl Lab {
         let mut config = Config::new(NodeId(id), number.to_string());
         adjust(&mut config);
         let seed = seed.unwrap_or(100 + number as u64);
-        let machine = Driven::recover(config.into(), (), seed, self.0.now()).expect("a good configuration");
+        let machine = Driven::recover(config.into(), (), Seed::from_parts(seed, 0), self.0.now())
+            .expect("a good configuration");
         self.0.start(NodeId(id), machine)
     }
 

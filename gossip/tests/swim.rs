@@ -4,7 +4,9 @@
 use std::{convert::Infallible, hash::Hasher, time::Duration};
 
 use quickcheck::Gen;
-use quorate_machine::{Chance, Durable, Input, InputOf, Lab, Machine, NodeId, OutboxOf, Rng, Tag, Time};
+use quorate_machine::{
+    Chance, Durable, Input, InputOf, Lab, Machine, NodeId, OutboxOf, Rng, Seed, Tag, Time,
+};
 use quorate_sim::{
     Bounds, NodeSet, Plan, Subject, View, depth, generate,
     laws::{Scripted, below, near, some_node},
@@ -105,7 +107,7 @@ impl Durable for Node {
         Member::absorb(image, record)
     }
 
-    fn recover(config: Self::Config, (): (), seed: u64, now: Time) -> Result<Self, Infallible> {
+    fn recover(config: Self::Config, (): (), seed: Seed, now: Time) -> Result<Self, Infallible> {
         Member::recover(config, (), seed, now).map(Self)
     }
 

@@ -9,7 +9,9 @@ use core::{
     time::Duration,
 };
 
-use quorate_machine::{Clock, Durable, Input, InputOf, Lab, Machine, NodeId, OutboxOf, Tag, Ticket, Time};
+use quorate_machine::{
+    Clock, Durable, Input, InputOf, Lab, Machine, NodeId, OutboxOf, Seed, Tag, Ticket, Time,
+};
 
 /// One node of a register that `Config::writer` writes and a majority stores.
 #[derive(Clone, Debug, PartialEq)]
@@ -220,7 +222,7 @@ impl Durable for Register {
         Ok(())
     }
 
-    fn recover(config: Config, image: Version, _seed: u64, now: Time) -> Result<Self, Self::Error> {
+    fn recover(config: Config, image: Version, _seed: Seed, now: Time) -> Result<Self, Self::Error> {
         let writer = config.id == config.writer;
         Ok(Self {
             clock: Clock::starting(now),

@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, hash::Hasher};
 use quickcheck::{Arbitrary, Gen, QuickCheck};
 use quorate_machine::{
     Durable, Effect, Fleet, FleetError, FleetEvent, FleetImage, Input, InputOf, Keyed, Machine, NodeId,
-    Outbox, OutboxOf, Stepper, Tag, Ticket, Time,
+    Outbox, OutboxOf, Seed, Stepper, Tag, Ticket, Time,
 };
 use quorate_sim::{depth, harness};
 
@@ -80,7 +80,7 @@ impl Durable for Member {
         Ok(())
     }
 
-    fn recover(config: u64, image: u64, _: u64, _: Time) -> Result<Self, &'static str> {
+    fn recover(config: u64, image: u64, _: Seed, _: Time) -> Result<Self, &'static str> {
         if config == 0 { Err("zero") } else { Ok(Self { seen: image, ..Self::default() }) }
     }
 
@@ -239,11 +239,12 @@ fn a_fleet_recovers_from_its_records() {
     let back = Kept::absorb(&mut image.clone(), Keyed { key: 2, inner: 1 });
     assert_eq!(back, Err(FleetError::Member { key: 2, error: "went back" }));
     let recover = |config: &[(u8, u64)]| {
-        Kept::recover(config.iter().copied().collect(), image.clone(), 0, Time::ZERO).map(|fleet| {
-            let mut again = FleetImage::default();
-            fleet.checkpoint(&mut |record| Kept::absorb(&mut again, record).unwrap());
-            (fleet.get(&1).map(|member| member.seen), again)
-        })
+        Kept::recover(config.iter().copied().collect(), image.clone(), Seed::from_parts(0, 0), Time::ZERO)
+            .map(|fleet| {
+                let mut again = FleetImage::default();
+                fleet.checkpoint(&mut |record| Kept::absorb(&mut again, record).unwrap());
+                (fleet.get(&1).map(|member| member.seen), again)
+            })
     };
     let fresh = FleetImage(BTreeMap::from([(1, 9), (2, 3), (3, 0)]));
     assert_eq!(recover(&[(1, 1), (2, 1), (3, 1)]), Ok((Some(9), fresh)));

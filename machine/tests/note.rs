@@ -1,4 +1,4 @@
-use quorate_machine::{Durable, Input, InputOf, Machine, NodeId, OutboxOf, Tag, Ticket, Time};
+use quorate_machine::{Durable, Input, InputOf, Machine, NodeId, OutboxOf, Seed, Tag, Ticket, Time};
 
 /// A node that sends texts, and stores those that it receives.
 #[derive(Default)]
@@ -58,7 +58,7 @@ impl Durable for Note {
         Ok(())
     }
 
-    fn recover((): (), texts: Self::Image, _: u64, _: Time) -> Result<Self, Self::Error> {
+    fn recover((): (), texts: Self::Image, _: Seed, _: Time) -> Result<Self, Self::Error> {
         Ok(Self { texts, unsynced: Vec::new() })
     }
 

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use quorate_machine::{
     Durable, Effect, EffectOf,
     Either::{First, Second},
-    Input, Machine, NodeId, Pair, Stepper, Tag, Ticket, Time,
+    Input, Machine, NodeId, Pair, Seed, Stepper, Tag, Ticket, Time,
 };
 use quorate_sim::harness::digest;
 
@@ -103,7 +103,8 @@ fn nested_pairs_recover_with_a_seed_for_each_half() {
 
     let mut seeds = Vec::new();
     for seed in [7, 8] {
-        let mut node = Three::recover((true, (true, true)), image.clone(), seed, NOW).unwrap();
+        let mut node =
+            Three::recover((true, (true, true)), image.clone(), Seed::from_parts(seed, 0), NOW).unwrap();
         node.expect_checkpoints();
         for half in [node.first(), node.second().first(), node.second().second()] {
             assert!(half.expects_checkpoints);
@@ -121,8 +122,14 @@ fn nested_pairs_recover_with_a_seed_for_each_half() {
 fn an_error_names_its_half() {
     assert_eq!(Two::absorb(&mut Default::default(), First(0)), Err(First("corrupt")));
     assert_eq!(Two::absorb(&mut Default::default(), Second(0)), Err(Second("corrupt")));
-    assert_eq!(Two::recover((false, true), Default::default(), 7, NOW).unwrap_err(), First("invalid"));
-    assert_eq!(Two::recover((true, false), Default::default(), 7, NOW).unwrap_err(), Second("invalid"));
+    assert_eq!(
+        Two::recover((false, true), Default::default(), Seed::from_parts(7, 0), NOW).unwrap_err(),
+        First("invalid")
+    );
+    assert_eq!(
+        Two::recover((true, false), Default::default(), Seed::from_parts(7, 0), NOW).unwrap_err(),
+        Second("invalid")
+    );
 }
 
 /// The digest of a probe is its records, without their number.

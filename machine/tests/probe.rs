@@ -1,6 +1,6 @@
 use std::hash::Hasher;
 
-use quorate_machine::{Durable, Input, InputOf, Machine, NodeId, OutboxOf, Time};
+use quorate_machine::{Durable, Input, InputOf, Machine, NodeId, OutboxOf, Seed, Time};
 
 /// Reports each input. It stores a command, and sets its deadline to that many nanoseconds.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -60,8 +60,8 @@ impl Durable for Probe {
         Ok(())
     }
 
-    fn recover(is_valid: bool, records: Vec<u64>, seed: u64, _: Time) -> Result<Self, &'static str> {
-        if is_valid { Ok(Self { records, seed, ..Self::default() }) } else { Err("invalid") }
+    fn recover(is_valid: bool, records: Vec<u64>, seed: Seed, _: Time) -> Result<Self, &'static str> {
+        if is_valid { Ok(Self { records, seed: seed.number(), ..Self::default() }) } else { Err("invalid") }
     }
 
     fn checkpoint(&self, record: &mut dyn FnMut(u64)) {

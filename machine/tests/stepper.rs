@@ -1,7 +1,8 @@
 use std::{collections::VecDeque, convert::Infallible, hash::Hasher, time::Duration};
 
 use quorate_machine::{
-    Durable, Effect, EffectOf, Input, InputOf, Machine, NodeId, Outbox, OutboxOf, Rng, Stepper, Ticket, Time,
+    Durable, Effect, EffectOf, Input, InputOf, Machine, NodeId, Outbox, OutboxOf, Rng, Seed, Stepper, Ticket,
+    Time,
 };
 
 use crate::note::{Event, Note};
@@ -169,8 +170,8 @@ impl Durable for Chatty {
         Ok(())
     }
 
-    fn recover((): (), (): (), seed: u64, _: Time) -> Result<Self, Infallible> {
-        Ok(Self { rng: Rng::new(seed), is_due: false })
+    fn recover((): (), (): (), seed: Seed, _: Time) -> Result<Self, Infallible> {
+        Ok(Self { rng: Rng::new(seed.number()), is_due: false })
     }
 
     fn checkpoint(&self, _: &mut dyn FnMut(u64)) {}
@@ -199,7 +200,7 @@ impl OneQueue {
 
 #[test]
 fn effects_keep_their_order_in_any_sequence_of_calls() {
-    let Ok(machine) = Chatty::recover((), (), 1, NOW);
+    let Ok(machine) = Chatty::recover((), (), Seed::from_parts(1, 0), NOW);
     let mut node = Stepper::new(machine.clone());
     let mut model = OneQueue { machine, effects: VecDeque::new() };
     let mut rng = Rng::new(2);

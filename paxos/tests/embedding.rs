@@ -7,7 +7,7 @@ use std::rc::Rc;
 
 use bytes::Bytes;
 use quorate_paxos::{
-    Durable, Lab, NodeId, Stepper, Time, Voters,
+    Durable, Lab, NodeId, Seed, Stepper, Time, Voters,
     log::{
         Body, Command, Config, ConfigError, Entry, Epoch, Event, Image, Index, Log, LogId, Payload, Progress,
         Role, Snapshot,
@@ -178,7 +178,9 @@ fn indices_and_ballots_round_trip_through_text() {
 
 #[test]
 fn polling_at_the_last_instant_ends() {
-    let mut node = Stepper::new(Log::recover(config(IDS[0]), Image::default(), 7, Time::ZERO).unwrap());
+    let mut node = Stepper::new(
+        Log::recover(config(IDS[0]), Image::default(), Seed::from_parts(7, 0), Time::ZERO).unwrap(),
+    );
     node.submit(Time::ZERO, Command::Read);
     let effects = core::iter::from_fn(|| node.poll(Time::MAX));
     assert!((1..100).contains(&effects.take(100).count()));

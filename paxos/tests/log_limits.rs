@@ -4,7 +4,7 @@
 use core::time::Duration;
 
 use quorate_paxos::{
-    Bytes, Durable, Effect, Lab, NodeId, Stepper, Time, Voters,
+    Bytes, Durable, Effect, Lab, NodeId, Seed, Stepper, Time, Voters,
     log::{
         Body, Command, Config, Entries, Entry, Epoch, Event, Image, Index, Log, LogId, Message, Payload,
         Refusal, Role, Snapshot,
@@ -212,7 +212,9 @@ pub(crate) fn a_full_follower_acknowledges_its_entries_again_after_a_restart() {
 /// As a leader, the node would run out of indices, and write records from which it cannot recover.
 #[test]
 fn a_snapshot_near_the_highest_index_is_ignored() {
-    let mut node = Stepper::new(Log::recover(config(IDS[0], 500), Image::default(), 7, Time::ZERO).unwrap());
+    let mut node = Stepper::new(
+        Log::recover(config(IDS[0], 500), Image::default(), Seed::from_parts(7, 0), Time::ZERO).unwrap(),
+    );
     let last = LogId { ballot: Ballot { round: 1, node: IDS[1] }, index: Index::END.previous() };
     let epoch = Epoch { since: Index::ZERO, voters: Voters::majority(IDS).unwrap().into() };
     let body = Body::Part { last, epoch, part: 0, parts: 1, bytes: "state".into() };
@@ -248,7 +250,8 @@ pub(crate) fn a_full_follower_acknowledges_no_entries_without_a_vote() {
     let old = Ballot { round: 1, node: IDS[0] };
     let new = Ballot { round: 2, node: IDS[2] };
     let config = Config { log_bytes_max: 500, ..Config::new(IDS[1], Voters::majority(IDS).unwrap()) };
-    let mut node = Stepper::new(Log::recover(config, Image::default(), 7, Time::ZERO).unwrap());
+    let mut node =
+        Stepper::new(Log::recover(config, Image::default(), Seed::from_parts(7, 0), Time::ZERO).unwrap());
     assert_eq!(accept(&mut node, old, LogId::ZERO, 10, Index::ZERO), Index(10));
 
     // The next leader has found those ten entries, and adds one. Its heartbeat follows.

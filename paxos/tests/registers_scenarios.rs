@@ -9,7 +9,7 @@ use core::time::Duration;
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use quorate_machine::{Durable, Machine, NodeId, Tag, Time};
+use quorate_machine::{Durable, Machine, NodeId, Seed, Tag, Time};
 use quorate_paxos::{
     registers::{
         Answer, Body, Cell, Command, Config, ConfigError, Event, Image, Message, Record, RecoverError,
@@ -512,7 +512,8 @@ pub(crate) fn the_voters_are_checked() {
     let twice = Voters::majority([1, 2, 2].map(NodeId));
     assert_eq!(twice, Err(QuorumError::Duplicate { node: NodeId(2) }));
     let recover = |id, ids, image| {
-        Registers::recover(Config::new(NodeId(id), voters(ids)), image, 1, Time::ZERO).map(drop)
+        Registers::recover(Config::new(NodeId(id), voters(ids)), image, Seed::from_parts(1, 0), Time::ZERO)
+            .map(drop)
     };
     let not_a_voter = RecoverError::Config(ConfigError::NotAVoter { id: NodeId(4) });
     assert_eq!(recover(4, 1..=3, Image::default()), Err(not_a_voter));

@@ -4,7 +4,7 @@
 use core::time::Duration;
 
 use quorate_paxos::{
-    Durable, Lab, NodeId, Voters,
+    Durable, Lab, NodeId, Seed, Voters,
     log::{self, Log},
     registers::{self, Command, Event, Registers},
 };
@@ -18,7 +18,8 @@ fn logs_with_one_seed_elect_a_leader_and_replace_it() {
         let mut lab = Lab::<Log>::new();
         for id in &ids {
             let config = log::Config::new(*id, Voters::majority(ids.clone()).unwrap());
-            lab.start_with(*id, |image, _, now| Log::recover(config, image, seed, now)).unwrap();
+            lab.start_with(*id, |image, _, now| Log::recover(config, image, Seed::from_parts(seed, 0), now))
+                .unwrap();
         }
         lab.run(SECOND);
         let first = lab.node(ids[0]).unwrap().status().leader.unwrap();
@@ -37,7 +38,10 @@ fn registers_with_one_seed_complete_competing_writes() {
         let mut lab = Lab::<Registers>::new();
         for id in &ids {
             let config = registers::Config::new(*id, Voters::majority(ids.clone()).unwrap());
-            lab.start_with(*id, |image, _, now| Registers::recover(config, image, seed, now)).unwrap();
+            lab.start_with(*id, |image, _, now| {
+                Registers::recover(config, image, Seed::from_parts(seed, 0), now)
+            })
+            .unwrap();
         }
         for id in &ids {
             let value = Some(id.to_string().into());

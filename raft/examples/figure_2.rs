@@ -10,7 +10,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::{convert::Infallible, hash, ops::Range, time::Duration};
 
-use quorate_machine::{Durable, Input, InputOf, Lab, Machine, NodeId, OutboxOf, Rng, Tag, Ticket, Time};
+use quorate_machine::{
+    Durable, Input, InputOf, Lab, Machine, NodeId, OutboxOf, Rng, Seed, Tag, Ticket, Time,
+};
 
 const ELECTION_TIMEOUT: Range<Duration> = Duration::from_millis(150)..Duration::from_millis(300);
 const HEARTBEAT: Duration = Duration::from_millis(50);
@@ -259,8 +261,8 @@ impl Durable for Server {
         Ok(())
     }
 
-    fn recover((id, others): Self::Config, state: State, seed: u64, now: Time) -> Result<Self, Infallible> {
-        let mut rng = Rng::new(seed);
+    fn recover((id, others): Self::Config, state: State, seed: Seed, now: Time) -> Result<Self, Infallible> {
+        let mut rng = Rng::new(seed.number());
         let due = now + rng.span(ELECTION_TIMEOUT);
         Ok(Self {
             id,

@@ -2,7 +2,7 @@ use alloc::{collections::BTreeMap, vec::Vec};
 use core::time::Duration;
 
 use bytes::Bytes;
-use quorate_machine::{NodeId, Time};
+use quorate_machine::{NodeId, Seed, Time};
 use quorate_quorum::Voters;
 
 use crate::{
@@ -209,7 +209,7 @@ impl Builder {
     ///
     /// # Errors
     /// If the settings contradict each other or the image.
-    pub fn start(self, mut image: Image, seed: u64, now: Time) -> Result<RaftNode, RecoverError> {
+    pub fn start(self, mut image: Image, seed: Seed, now: Time) -> Result<RaftNode, RecoverError> {
         if let Some(stamp) = self.rejoin_stamp {
             image.rejoin_if_empty(stamp);
         }

@@ -4,7 +4,7 @@
 
 use quorate_raft::{
     Chunk, Durable, Effect, Entries, Entry, Image, Index, Lab, LogId, Payload, Record, RecordError,
-    RecoverError, Snapshot, Stepper, Term, Time,
+    RecoverError, Seed, Snapshot, Stepper, Term, Time,
     node::{Builder, Command, Event, RaftNode},
 };
 
@@ -28,7 +28,7 @@ fn image(snapshot: Option<LogId>) -> Image {
 #[test]
 pub(crate) fn a_snapshot_counts_as_committed() {
     for last in [id(2, 5), id(2, 7), id(2, 10)] {
-        let started = builder(A).start(image(Some(last)), 1, Time::ZERO).unwrap();
+        let started = builder(A).start(image(Some(last)), Seed::from_parts(1, 0), Time::ZERO).unwrap();
         assert_eq!(started.status().committed, last.index);
 
         let mut node = Stepper::new(started);
@@ -39,7 +39,7 @@ pub(crate) fn a_snapshot_counts_as_committed() {
 
 #[test]
 pub(crate) fn a_snapshot_that_does_not_fit_the_log_is_rejected() {
-    let start = |image| builder(A).start(image, 1, Time::ZERO);
+    let start = |image| builder(A).start(image, Seed::from_parts(1, 0), Time::ZERO);
     let mut at_zero = image(Some(LogId::ZERO));
     at_zero.base = LogId::ZERO;
     let mismatched = [id(2, 4), id(2, 11), id(1, 5), id(3, 7)].map(|last| image(Some(last)));
@@ -56,7 +56,10 @@ pub(crate) fn a_snapshot_that_does_not_fit_the_log_is_rejected() {
 #[test]
 fn an_application_that_has_applied_the_base_needs_no_snapshot() {
     let builder = builder(A).configure(|config| config.applied = Index(5));
-    assert_eq!(builder.start(image(None), 1, Time::ZERO).unwrap().status().delivered, Index(5));
+    assert_eq!(
+        builder.start(image(None), Seed::from_parts(1, 0), Time::ZERO).unwrap().status().delivered,
+        Index(5)
+    );
 }
 
 #[test]
@@ -65,7 +68,7 @@ pub(crate) fn the_checkpoint_of_a_compacted_log_without_a_snapshot_keeps_its_bas
     for entries in [0, 5] {
         let mut image = Image { committed: Index(5), ..image(None) };
         image.entries.truncate(entries);
-        let started = applied.clone().start(image.clone(), 1, Time::ZERO).unwrap();
+        let started = applied.clone().start(image.clone(), Seed::from_parts(1, 0), Time::ZERO).unwrap();
 
         let mut replayed = Image::default();
         started.checkpoint(&mut |record| RaftNode::absorb(&mut replayed, record).unwrap());
@@ -153,7 +156,7 @@ fn a_node_with_a_log_requests_no_barrier() {
     let mut marked = Image::default();
     marked.rejoin_if_empty(7);
     let image = Image { incarnation: marked.incarnation, ..image(Some(id(2, 5))) };
-    assert!(!builder(A).start(image, 1, Time::ZERO).unwrap().is_rejoining());
+    assert!(!builder(A).start(image, Seed::from_parts(1, 0), Time::ZERO).unwrap().is_rejoining());
 }
 
 /// The first node is then started with the wrong list, which the membership in its snapshot overrides.
@@ -202,7 +205,7 @@ fn a_node_does_not_start_from_an_interrupted_bootstrap() {
     let mut starts = Vec::new();
     for record in sole.bootstrap(LogId::ZERO, vec![7; 1_000]).unwrap() {
         RaftNode::absorb(&mut image, record).unwrap();
-        starts.push(sole.clone().start(image.clone(), 1, Time::ZERO).is_ok());
+        starts.push(sole.clone().start(image.clone(), Seed::from_parts(1, 0), Time::ZERO).is_ok());
     }
     assert_eq!(starts.pop(), Some(true));
     assert!(!starts.contains(&true), "{starts:?}");

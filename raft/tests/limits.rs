@@ -6,7 +6,7 @@ use quorate_machine::{Effect, Input, Lab, Machine, NodeId, Outbox, Tag};
 use quorate_quorum::Voters;
 use quorate_raft::{
     Body, Builder, Bytes, Change, Chunk, Command, Config, ConfigError, Entry, Event, Image, Index, LogId,
-    Members, Message, Payload, RaftNode, Refusal, Rejected, Role, Snapshot, Term, Time,
+    Members, Message, Payload, RaftNode, Refusal, Rejected, Role, Seed, Snapshot, Term, Time,
 };
 
 const IDS: [NodeId; 3] = [NodeId(1), NodeId(2), NodeId(3)];
@@ -66,7 +66,9 @@ fn small_node() -> RaftNode {
         outstanding_max: OUTSTANDING_MAX,
         ..config(&IDS, IDS[0])
     };
-    Builder::from(config).start(Image::default(), 1, Time::ZERO).expect("a valid configuration")
+    Builder::from(config)
+        .start(Image::default(), Seed::from_parts(1, 0), Time::ZERO)
+        .expect("a valid configuration")
 }
 
 /// Whether the node takes this command without rejecting it immediately.
@@ -103,7 +105,9 @@ fn addresses_and_memberships_are_accepted_up_to_their_limits() {
     };
     assert_limit("an address", Members::ADDRESS_BYTES_MAX, |bytes| {
         let builder = Builder::from(config(&IDS, IDS[0]));
-        let mut node = builder.start(Image::default(), 1, Time::ZERO).expect("a valid configuration");
+        let mut node = builder
+            .start(Image::default(), Seed::from_parts(1, 0), Time::ZERO)
+            .expect("a valid configuration");
         accepts(&mut node, with_address(bytes))
     });
 

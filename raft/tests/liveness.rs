@@ -5,7 +5,7 @@ use std::{cell::Cell, rc::Rc, time::Duration};
 
 use quorate_raft::{
     Body, Builder, Change, Command, Durable, Entry, Event, Lab, Message, NodeId, Payload, RaftNode, Refusal,
-    Role, Status, Stepper,
+    Role, Seed, Status, Stepper,
 };
 
 use crate::node::{A, B, C, D, MILLI, SECOND, add, builder, cluster, node, outcome, rejection, wait_for};
@@ -102,7 +102,7 @@ pub(crate) fn a_long_replay_ends_before_the_log_grows() {
     }
     lab.run(SECOND);
     let small = builder(B).configure(|config| config.log_bytes_max = 10_000);
-    let mut follower = small.start(lab.disk(B).unwrap().clone(), 1, lab.now()).unwrap();
+    let mut follower = small.start(lab.disk(B).unwrap().clone(), Seed::from_parts(1, 0), lab.now()).unwrap();
     follower.expect_checkpoints();
     let Status { term, last: prev, committed, .. } = follower.status();
     let entries = [Entry { term, payload: Payload::Noop }].into_iter().collect();
@@ -260,7 +260,10 @@ pub(crate) fn a_leader_is_added_again_as_soon_as_it_has_left() {
 pub(crate) fn a_node_in_a_crash_loop_does_not_keep_winning() {
     for seed in 0..100 {
         let start = |lab: &mut Lab<RaftNode>, id: NodeId| {
-            lab.start_with(id, |image, _, now| builder(id).start(image, 3 * seed + id.0, now)).unwrap();
+            lab.start_with(id, |image, _, now| {
+                builder(id).start(image, Seed::from_parts(3 * seed + id.0, 0), now)
+            })
+            .unwrap();
         };
         let mut lab = Lab::new();
         for id in [A, B, C] {
@@ -384,7 +387,8 @@ pub(crate) fn a_restart_corrects_an_address_that_has_never_worked() {
 fn assert_election_with_seeds(seed_of: fn(NodeId) -> u64) {
     let mut lab = Lab::<RaftNode>::new();
     for id in [A, B, C] {
-        lab.start_with(id, |image, _, now| builder(id).start(image, seed_of(id), now)).unwrap();
+        lab.start_with(id, |image, _, now| builder(id).start(image, Seed::from_parts(seed_of(id), 0), now))
+            .unwrap();
     }
 
     lab.run(5 * SECOND);

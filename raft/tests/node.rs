@@ -4,7 +4,7 @@
 use std::{cell::Cell, rc::Rc, time::Duration};
 
 use quorate_raft::{
-    Body, Bytes, Effect, Image, Index, Lab, Members, MembersError, NodeId, QuorumError, Refusal, Role,
+    Body, Bytes, Effect, Image, Index, Lab, Members, MembersError, NodeId, QuorumError, Refusal, Role, Seed,
     Stepper, Tag, Time,
     node::{Builder, Change, Command, Event, RaftNode},
 };
@@ -229,7 +229,7 @@ fn poll(
 #[test]
 pub(crate) fn a_snapshot_is_requested_again_after_a_timeout_until_one_is_accepted() {
     let builder = Builder::new(A, [(A, "a")]).unwrap().configure(|config| config.log_bytes_max = 1_000);
-    let mut node = Stepper::new(builder.start(Image::default(), 1, Time::ZERO).unwrap());
+    let mut node = Stepper::new(builder.start(Image::default(), Seed::from_parts(1, 0), Time::ZERO).unwrap());
     let mut now = Time::ZERO;
     node.submit(now, Command::Propose(vec![0; 600].into()));
     let requests = |events: Vec<Event>| {
@@ -250,7 +250,7 @@ pub(crate) fn a_snapshot_is_requested_again_after_a_timeout_until_one_is_accepte
 #[test]
 fn a_full_log_asks_for_a_snapshot_although_it_is_short() {
     let builder = Builder::new(A, [(A, "a")]).unwrap().configure(|config| config.log_bytes_max = 1_000);
-    let mut node = Stepper::new(builder.start(Image::default(), 1, Time::ZERO).unwrap());
+    let mut node = Stepper::new(builder.start(Image::default(), Seed::from_parts(1, 0), Time::ZERO).unwrap());
     let mut now = Time::ZERO;
     let compact = |upto| Command::Compact { upto, state: Bytes::new() };
     let mut propose = || {
@@ -353,7 +353,8 @@ pub(crate) fn a_node_that_catches_up_or_restarts_reports_a_membership_at_its_pla
 
 #[test]
 fn polling_at_the_last_instant_ends() {
-    let mut node = Stepper::new(builder(A).start(Image::default(), 7, Time::ZERO).unwrap());
+    let mut node =
+        Stepper::new(builder(A).start(Image::default(), Seed::from_parts(7, 0), Time::ZERO).unwrap());
     node.submit(Time::ZERO, Command::Read);
     let effects = std::iter::from_fn(|| node.poll(Time::MAX));
     assert!((1..100).contains(&effects.take(100).count()));

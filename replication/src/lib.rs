@@ -20,7 +20,7 @@ pub use bytes::Bytes;
 #[doc(no_inline)]
 pub use quorate_machine::{
     Durable, Effect, Input, InputOf, Lab, Machine, NodeId, Outbox, OutboxOf, ParseNodeIdError, Rejected,
-    Stepper, Tag, Ticket, Time,
+    Seed, Stepper, Tag, Ticket, Time,
 };
 #[doc(no_inline)]
 pub use quorate_vclock::wire::DecodeError;

@@ -5,7 +5,8 @@ use std::{collections::BTreeMap, iter, time::Duration};
 use bytes::Bytes;
 use quickcheck::Gen;
 use quorate_machine::{
-    Chance, Durable, Effect, Input, InputOf, Lab, Machine, NodeId, OutboxOf, Rng, Stepper, Tag, Ticket, Time,
+    Chance, Durable, Effect, Input, InputOf, Lab, Machine, NodeId, OutboxOf, Rng, Seed, Stepper, Tag, Ticket,
+    Time,
 };
 use quorate_replication::follower::{Answer, Place, Question, Reply};
 use quorate_sim::{
@@ -139,7 +140,8 @@ fn the_backups_get_the_log_of_the_primary() {
 #[test]
 fn a_ticket_that_is_confirmed_twice_acknowledges_no_later_entry() {
     let now = Time::ZERO;
-    let mut backup = Stepper::new(Node::recover(BACKUPS[0], Vec::new(), 0, now).unwrap());
+    let mut backup =
+        Stepper::new(Node::recover(BACKUPS[0], Vec::new(), Seed::from_parts(0, 0), now).unwrap());
     let mut confirmed = Ticket::NONE;
 
     for _ in 0..2 {

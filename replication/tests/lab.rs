@@ -4,7 +4,7 @@ use core::{fmt::Display, time::Duration};
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
-use quorate_machine::{Durable, Machine, NodeId, Rng, Tag, Time};
+use quorate_machine::{Durable, Machine, NodeId, Rng, Seed, Tag, Time};
 use quorate_replication::{
     Clock, Origin, Seen,
     store::{Command, Config, Copies, Event, Image, Message, Record, RecoverError, Refusal, Status, Store},
@@ -263,7 +263,7 @@ impl Lab {
 
     /// Whether this node starts from another one's disk.
     pub(crate) fn accepts(&self, id: u64, image: Image) -> Result<(), RecoverError> {
-        Store::recover(self.configs[&id].clone(), image, 0, Time::ZERO).map(drop)
+        Store::recover(self.configs[&id].clone(), image, Seed::from_parts(0, 0), Time::ZERO).map(drop)
     }
 
     /// What is on the node's disk now.

@@ -3,7 +3,7 @@
 
 use core::time::Duration;
 
-use quorate_machine::{Durable, NodeId, Stepper, Time};
+use quorate_machine::{Durable, NodeId, Seed, Stepper, Time};
 use quorate_replication::store::{Config, Copies, Event, Image, Message, Refusal, Store};
 
 use crate::lab::{Lab, get, got, has_keys, nobody, put, refusal, stored};
@@ -225,8 +225,10 @@ fn nodes_with_one_seed_keep_all_concurrent_writes() {
     let ids = [1, 2, 3].map(NodeId);
     let mut lab = quorate_machine::Lab::<Store>::new();
     for id in ids {
-        lab.start_with(id, |image, _, now| Store::recover(Config::new(id, ids), image, 7, now))
-            .expect("a valid node");
+        lab.start_with(id, |image, _, now| {
+            Store::recover(Config::new(id, ids), image, Seed::from_parts(7, 0), now)
+        })
+        .expect("a valid node");
     }
     for (id, value) in ids.into_iter().zip(["a", "b", "c"]) {
         lab.submit(id, put("key", Some(value), Copies::Majority, &nobody()));
@@ -244,7 +246,8 @@ fn nodes_with_one_seed_keep_all_concurrent_writes() {
 #[test]
 fn polling_at_the_last_instant_ends() {
     let config = Config::new(NodeId(1), [1, 2, 3].map(NodeId));
-    let store = Store::recover(config, Image::default(), 7, Time::ZERO).expect("a valid node");
+    let store =
+        Store::recover(config, Image::default(), Seed::from_parts(7, 0), Time::ZERO).expect("a valid node");
     let mut node = Stepper::new(store);
     node.submit(Time::ZERO, get("key", Copies::Majority, &nobody()));
 

@@ -13,7 +13,7 @@ use std::{
     time::Duration,
 };
 
-use quorate_machine::{Durable, Input, InputOf, Lab, Machine, NodeId, OutboxOf, Tag, Ticket, Time};
+use quorate_machine::{Durable, Input, InputOf, Lab, Machine, NodeId, OutboxOf, Seed, Tag, Ticket, Time};
 
 const TIMEOUT: Duration = Duration::from_millis(100);
 
@@ -151,7 +151,7 @@ impl Durable for Node {
         Ok(())
     }
 
-    fn recover((id, votes_yes): Self::Config, log: Log, _: u64, now: Time) -> Result<Self, Infallible> {
+    fn recover((id, votes_yes): Self::Config, log: Log, _: Seed, now: Time) -> Result<Self, Infallible> {
         let due = if log == Log::Nothing { None } else { Some(now) };
         Ok(Self { id, votes_yes, log, forced: None, votes: BTreeMap::new(), client: None, due })
     }

@@ -4,7 +4,7 @@
 use core::time::Duration;
 use std::collections::BTreeMap;
 
-use quorate_machine::{Durable, Effect, Lab, NodeId, Rng, Stepper, Time};
+use quorate_machine::{Durable, Effect, Lab, NodeId, Rng, Seed, Stepper, Time};
 use quorate_sim::depth;
 use quorate_txn::commit::{Command, Commit, Config, Event, Outcome, Txn, Vote};
 
@@ -28,7 +28,8 @@ fn assert_same_after_restart(lab: &Lab<Commit>, id: NodeId, participants: &BTree
     for record in lab.unsynced(id) {
         Commit::absorb(&mut image, record.clone()).expect("a valid record");
     }
-    let new = Commit::recover(Config::new(id), image.clone(), 0, Time::ZERO).expect("a valid image");
+    let new = Commit::recover(Config::new(id), image.clone(), Seed::from_parts(0, 0), Time::ZERO)
+        .expect("a valid image");
 
     // Undecided transactions are aborted, and the watermark never passes a commit that is still open.
     assert_eq!(new.open(), image.committed.len());

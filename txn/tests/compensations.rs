@@ -2,7 +2,7 @@
 
 use std::sync::mpsc::{self, Sender};
 
-use quorate_machine::{Durable, Time};
+use quorate_machine::{Durable, Seed, Time};
 use quorate_txn::saga::{
     Act, Config, ConfigError, Image, Job, NotDone, Refusal, Report, Script,
     executor::{Command, Event},
@@ -134,6 +134,7 @@ fn the_deprecated_state_machine_rejects_compensations_that_take() {
         Act::undoable_with_takes("disk", |(), _: Job<()>| async { Ok(()) }, |(), _, _| async { Ok(()) });
     let plan = Script::new("vm").stage([act]).plan();
 
-    let started = quorate_txn::saga::Sagas::recover(config(plan), Image::default(), 0, Time::ZERO);
+    let started =
+        quorate_txn::saga::Sagas::recover(config(plan), Image::default(), Seed::from_parts(0, 0), Time::ZERO);
     assert_eq!(started.err(), Some(ConfigError::NeedsExecutor { plan: "vm" }.into()));
 }

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use bytes::Bytes;
-use quorate_machine::{Durable, Effect, Input, InputOf, Machine, NodeId, OutboxOf, Tag, Time};
+use quorate_machine::{Durable, Effect, Input, InputOf, Machine, NodeId, OutboxOf, Seed, Tag, Time};
 use quorate_txn::commit::{Command, Commit, Config, Event, Image, Outcome, Vote};
 
 #[derive(Debug, Default, PartialEq, Eq)]
@@ -16,8 +16,10 @@ struct Cost {
 /// Node 0 coordinates, and the others give these votes.
 fn run(votes: &[Vote]) -> (Cost, Outcome) {
     let ids = (0..=votes.len() as u64).map(NodeId);
-    let recover =
-        |id| Commit::recover(Config::new(id), Image::default(), 1, Time::ZERO).expect("a good configuration");
+    let recover = |id| {
+        Commit::recover(Config::new(id), Image::default(), Seed::from_parts(1, 0), Time::ZERO)
+            .expect("a good configuration")
+    };
     let mut nodes: BTreeMap<_, _> =
         ids.clone().map(|id| (id, (recover(id), OutboxOf::<Commit>::new()))).collect();
     let mut inputs: VecDeque<(NodeId, InputOf<Commit>)> = ids.clone().map(|id| (id, Input::Wake)).collect();

@@ -2,7 +2,7 @@
 
 use core::time::Duration;
 
-use quorate_machine::{Durable, Effect, Lab, NodeId, Stepper, Ticket, Time};
+use quorate_machine::{Durable, Effect, Lab, NodeId, Seed, Stepper, Ticket, Time};
 use quorate_txn::saga::{
     Config, Image, Key, Plan, Record, RecoverError, Refusal, Report, Saga,
     executor::{Command, Event, Executor, Outcome, Run},
@@ -54,7 +54,7 @@ impl Driver {
 
         let now = Time::ZERO;
         let synced = wal.len();
-        let node = Stepper::new(Executor::recover(config.clone(), image, 0, now)?);
+        let node = Stepper::new(Executor::recover(config.clone(), image, Seed::from_parts(0, 0), now)?);
         let mut driver = Self { config, node, wal, synced, ticket: Ticket::NONE, now, events: Vec::new() };
         driver.poll();
         Ok(driver)

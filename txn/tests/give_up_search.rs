@@ -9,7 +9,7 @@ use std::{
     panic::catch_unwind,
 };
 
-use quorate_machine::{Durable, Effect, Input, Lab, Machine, NodeId, Outbox, Rng, Tag, Time};
+use quorate_machine::{Durable, Effect, Input, Lab, Machine, NodeId, Outbox, Rng, Seed, Tag, Time};
 use quorate_sim::depth;
 use quorate_txn::commit::{Builder, Command, Commit, Config, Event, Outcome, Txn, Vote};
 
@@ -158,7 +158,8 @@ impl Cluster {
     /// With the watermarks of all coordinators, a node remembers no transaction.
     fn assert_can_forget_all(&self, id: NodeId) {
         let mut image = checkpoint(&self.lab, id);
-        let mut node = Commit::recover(forgetful(id), image.clone(), 0, Time::ZERO).expect("its own image");
+        let mut node = Commit::recover(forgetful(id), image.clone(), Seed::from_parts(0, 0), Time::ZERO)
+            .expect("its own image");
 
         let mut out = Outbox::new();
         for coordinator in SURVIVORS {

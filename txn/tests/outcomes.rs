@@ -1,6 +1,6 @@
 //! What `Ended` says, with and without a crash.
 
-use quorate_machine::{Durable, Effect, Stepper, Time};
+use quorate_machine::{Durable, Effect, Seed, Stepper, Time};
 use quorate_txn::saga::{
     Act, Config, Image, Job, NotDone, Plan, Record, Report, Script, Step,
     executor::{Command, Event, Executor, Failure},
@@ -18,7 +18,8 @@ pub(crate) fn a_driver_that_works_in_order_never_loses_an_outcome() {
     for record in &driver.wal {
         Executor::absorb(&mut image, record.clone()).unwrap();
     }
-    let mut node = Stepper::new(Executor::recover(config, image, 0, Time::ZERO).unwrap());
+    let mut node =
+        Stepper::new(Executor::recover(config, image, Seed::from_parts(0, 0), Time::ZERO).unwrap());
     let Some(Effect::Emit(Event::Ended { outcome, .. })) = node.poll(Time::ZERO) else {
         panic!("the saga is closed before its outcome is reported")
     };

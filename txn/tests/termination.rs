@@ -3,7 +3,7 @@
 
 use core::time::Duration;
 
-use quorate_machine::{Durable, Effect, Input, Lab, Machine, NodeId, OutboxOf, Time};
+use quorate_machine::{Durable, Effect, Input, Lab, Machine, NodeId, OutboxOf, Seed, Time};
 use quorate_txn::commit::{Body, Command, Commit, Config, Event, Image, Message, Outcome, Txn, Vote};
 
 use super::cluster::{begin_with, comply, forgetful, lab_of};
@@ -60,8 +60,9 @@ pub(crate) fn an_in_doubt_participant_learns_an_abort_from_another_participant()
 /// transaction.
 #[test]
 pub(crate) fn a_frozen_process_answers_nothing_for_its_successor() {
-    let mut frozen = Commit::recover(Config::new(COORDINATOR), Image::default(), 1, Time::ZERO)
-        .expect("a good configuration");
+    let mut frozen =
+        Commit::recover(Config::new(COORDINATOR), Image::default(), Seed::from_parts(1, 0), Time::ZERO)
+            .expect("a good configuration");
     let mut out = OutboxOf::<Commit>::new();
     frozen.step(Time::ZERO, Input::Wake, &mut out);
     out.drain().for_each(drop);

@@ -6,7 +6,7 @@ use quickcheck::Gen;
 use quorate_machine::{
     Durable, Effect,
     Either::{self, First, Second},
-    Lab, NodeId, Pair, Rng, Tag, Time,
+    Lab, NodeId, Pair, Rng, Seed, Tag, Time,
 };
 use quorate_raft::node::{self as raft, RaftNode};
 use quorate_replication::{
@@ -165,11 +165,13 @@ fn a_power_failure_loses_no_acknowledged_write_of_either_half() {
 #[test]
 fn an_error_of_a_half_works_with_the_question_mark() {
     fn start(id: NodeId) -> Result<Node, Box<dyn Error + Send + Sync>> {
-        Ok(Node::recover(config(id), Default::default(), 7, Time::ZERO)?)
+        Ok(Node::recover(config(id), Default::default(), Seed::from_parts(7, 0), Time::ZERO)?)
     }
 
     let stranger = NodeId(4);
-    let alone = Store::recover(config(stranger).1, store::Image::default(), 7, Time::ZERO).unwrap_err();
+    let alone =
+        Store::recover(config(stranger).1, store::Image::default(), Seed::from_parts(7, 0), Time::ZERO)
+            .unwrap_err();
     assert_eq!(start(stranger).unwrap_err().to_string(), alone.to_string());
 }
 

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, time::Duration};
 
-use quorate_machine::{Durable as _, Effect, NodeId, Stepper, Time};
+use quorate_machine::{Durable as _, Effect, NodeId, Seed, Stepper, Time};
 use quorate_sim::depth;
 
 use crate::dynamo::{
@@ -17,7 +17,7 @@ const NOW: Time = Time::ZERO;
 
 /// A node, and a key that belongs on its three peers.
 fn start(seed: u64) -> (Stepper<Store>, String) {
-    let mut node = Stepper::new(Store::recover(OWN, (), seed, NOW).unwrap());
+    let mut node = Stepper::new(Store::recover(OWN, (), Seed::from_parts(seed, 0), NOW).unwrap());
     for peer in PEERS {
         node.submit(NOW, Command::AddPeer(peer));
     }

@@ -4,7 +4,7 @@ use core::time::Duration;
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use quorate_gossip::{Body, Command, Config, Gossip, Lab, Message, NodeId, Time};
+use quorate_gossip::{Body, Command, Config, Gossip, Lab, Message, NodeId, Seed, Time};
 use quorate_machine::Rng;
 use quorate_subjects::gossip::Driven;
 
@@ -53,7 +53,9 @@ impl Cluster {
         let mut config = Config::new(id, id.0.to_string());
         config.state_bytes_max = self.state_bytes_max;
         config.forget_after = self.forget_after;
-        let start = |(), _, now| Driven::checked(config, self.tombstone_ttl, self.rng.draw(), now);
+        let start = |(), _, now| {
+            Driven::checked(config, self.tombstone_ttl, Seed::from_parts(self.rng.draw(), 0), now)
+        };
         self.lab.start_with(id, start).expect("valid settings");
 
         self.oracles.insert(id, Oracle::default());

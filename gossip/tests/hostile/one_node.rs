@@ -10,7 +10,7 @@ use core::time::Duration;
 
 use quorate_gossip::{
     Body, Bytes, Claim, Command, Config, Effect, Errand, Event, Input, InputOf, Machine, Message, NodeId,
-    Outbox, Refusal, Status, Tag, Time, Version, Why,
+    Outbox, Refusal, Seed, Status, Tag, Time, Version, Why,
 };
 use quorate_machine::Rng;
 use quorate_sim::harness::pick;
@@ -107,7 +107,7 @@ impl Search {
         let tombstone_ttl = pick(&mut rng, &[None, Some(Duration::from_secs(1))]);
 
         Self {
-            node: Driven::checked(config.clone(), tombstone_ttl, rng.draw(), Time::ZERO)
+            node: Driven::checked(config.clone(), tombstone_ttl, Seed::from_parts(rng.draw(), 0), Time::ZERO)
                 .expect("valid settings"),
             rng,
             config,

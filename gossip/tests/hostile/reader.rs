@@ -8,7 +8,7 @@ mod publisher;
 use core::time::Duration;
 
 use quorate_gossip::{
-    Body, Claim, Config, Effect, Entry, Input, InputOf, Machine, Message, NodeId, Outbox, Status, Time,
+    Body, Claim, Config, Effect, Entry, Input, InputOf, Machine, Message, NodeId, Outbox, Seed, Status, Time,
 };
 use quorate_machine::Rng;
 use quorate_sim::harness::pick;
@@ -73,7 +73,8 @@ impl Search {
         let config = Config { state_bytes_max, ..Config::new(OWN, "1") };
 
         Self {
-            node: Driven::checked(config, None, rng.draw(), Time::ZERO).expect("valid settings"),
+            node: Driven::checked(config, None, Seed::from_parts(rng.draw(), 0), Time::ZERO)
+                .expect("valid settings"),
             has_ttl: rng.below(2) == 0,
             rng,
             now: Time::ZERO,

@@ -98,7 +98,7 @@ impl fmt::Debug for LogId {
 
 #[cfg(test)]
 mod tests {
-    use quorate_machine::{Durable, Machine, NodeId, Outbox, Time};
+    use quorate_machine::{Durable, Machine, NodeId, Outbox, Seed, Time};
     use quorate_quorum::Voters;
 
     use super::*;
@@ -111,7 +111,7 @@ mod tests {
 
         for (index, nonsense) in [(Index::SNAPSHOT_END.previous(), 0), (Index::SNAPSHOT_END, 1)] {
             let config = Config::new(NodeId(1), voters.clone());
-            let mut log = Log::recover(config, Image::default(), 1, Time::ZERO).unwrap();
+            let mut log = Log::recover(config, Image::default(), Seed::from_parts(1, 0), Time::ZERO).unwrap();
             let epoch = Epoch { since: Index::ZERO, voters: voters.clone().into() };
             let body =
                 Body::Part { last: LogId { ballot, index }, epoch, part: 0, parts: 2, bytes: "x".into() };

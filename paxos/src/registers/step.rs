@@ -108,12 +108,14 @@ mod tests {
         registers::{Config, Image},
         synod::Ballot,
     };
+    use quorate_machine::Seed;
 
     #[test]
     fn a_round_may_be_ahead_up_to_the_limit() {
         for (round, leaps) in [(ROUNDS_AHEAD_MAX, 0), (ROUNDS_AHEAD_MAX + 1, 1)] {
             let config = Config::new(NodeId(1), Voters::majority([NodeId(1), NodeId(2)]).unwrap());
-            let mut node = Registers::recover(config, Image::default(), 1, Time::ZERO).unwrap();
+            let mut node =
+                Registers::recover(config, Image::default(), Seed::from_parts(1, 0), Time::ZERO).unwrap();
             let body = Body::Request(Request::Prepare { ballot: Ballot { round, node: NodeId(2) } });
             let message = Message { voters: node.voters, key: "key".into(), body };
 

@@ -2,7 +2,7 @@
 
 use core::time::Duration;
 
-use quorate_machine::{Durable, NodeId};
+use quorate_machine::{Durable, NodeId, Seed};
 use quorate_paxos::{
     log::{Body, Command, Config, Event, Index, Log, Message, Role},
     synod::Ballot,
@@ -85,8 +85,10 @@ pub fn a_node_in_a_crash_loop_does_not_keep_winning_with_a_fixed_seed() {
     let longest_streak = (0..20).map(|seed| {
         let start = |net: &mut quorate_machine::Lab<Log>, node: NodeId| {
             let config = Config::new(node, voters(&[1, 2, 3]));
-            net.start_with(node, |image, _, now| Log::recover(config, image, 3 * seed + node.0, now))
-                .expect("a valid node");
+            net.start_with(node, |image, _, now| {
+                Log::recover(config, image, Seed::from_parts(3 * seed + node.0, 0), now)
+            })
+            .expect("a valid node");
         };
         let mut net = quorate_machine::Lab::new();
         for node in [1, 2, 3].map(id) {

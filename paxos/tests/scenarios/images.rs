@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use quorate_machine::{Durable, Machine, Outbox, Time};
+use quorate_machine::{Durable, Machine, Outbox, Seed, Time};
 use quorate_paxos::{
     Voters,
     log::{
@@ -75,7 +75,7 @@ pub fn a_snapshot_that_does_not_fit_the_log_is_rejected() {
     ] {
         let config = Config::new(id(1), voters(&[1]));
         let image = Image { base, snapshot, ..Image::default() };
-        let error = Log::recover(config, image, 1, Time::ZERO).err();
+        let error = Log::recover(config, image, Seed::from_parts(1, 0), Time::ZERO).err();
         assert_eq!(error, Some(RecoverError::Record(RecordError::Unfit { last: Index(last) })), "{base:?}");
     }
 }
@@ -85,7 +85,8 @@ pub fn a_snapshot_that_does_not_fit_the_log_is_rejected() {
 pub fn a_compacted_log_without_a_snapshot_begins_no_transfer() {
     let config = Config { applied: Index(5), ..Config::new(id(1), voters(&[1, 2, 3])) };
     let image = Image { base: at(5), ..Image::default() };
-    let mut log = Log::recover(config, image, 1, Time::ZERO).expect("the log continues the state");
+    let mut log =
+        Log::recover(config, image, Seed::from_parts(1, 0), Time::ZERO).expect("the log continues the state");
     let message = |body| Message { epoch: Index::ZERO, ballot: BALLOT, committed: Index::ZERO, body };
     let mut out = Outbox::new();
     log.receive(Time::ZERO, id(2), message(Body::Prepare), &mut out);
@@ -210,13 +211,13 @@ fn decode(hex: &str) -> Record {
 /// The voters that node 1 uses, if it has the state up to index 5.
 fn recovered_voters(image: &Image, configured: &[u64]) -> Voters {
     let config = Config { applied: Index(5), ..Config::new(id(1), voters(configured)) };
-    let log = Log::recover(config, image.clone(), 1, Time::ZERO).expect("a valid image");
+    let log = Log::recover(config, image.clone(), Seed::from_parts(1, 0), Time::ZERO).expect("a valid image");
     log.voters().clone()
 }
 
 fn checkpoint_of(image: Image, config: Config) -> Image {
     let config = Config { applied: Index(5), ..config };
-    let log = Log::recover(config, image, 1, Time::ZERO).expect("a valid image");
+    let log = Log::recover(config, image, Seed::from_parts(1, 0), Time::ZERO).expect("a valid image");
 
     let mut replayed = Image::default();
     log.checkpoint(&mut |record| Log::absorb(&mut replayed, record).expect("records that fit"));
@@ -243,7 +244,7 @@ pub fn a_compacted_log_without_a_snapshot_opens_as_each_release_wrote_it() {
                 assert_eq!(recovered_voters(&image, configured), expected, "{name}, {configured:?}");
             }
 
-            let without_state = Log::recover(config.clone(), image, 1, Time::ZERO);
+            let without_state = Log::recover(config.clone(), image, Seed::from_parts(1, 0), Time::ZERO);
             assert!(without_state.is_err(), "{name}");
         }
     }
@@ -269,7 +270,7 @@ pub fn a_snapshot_of_imported_entries_keeps_its_voters() {
         let image = Image { snapshot: Some(own), ..imported() };
         let config = Config { applied: last.index, ..Config::new(id(1), voters(configured)) };
 
-        let log = Log::recover(config, image, 1, Time::ZERO).expect("a valid image");
+        let log = Log::recover(config, image, Seed::from_parts(1, 0), Time::ZERO).expect("a valid image");
         assert_eq!(*log.voters(), both(&[1, 2, 3], configured), "{chunks} chunks, {configured:?}");
     }
 }
@@ -371,17 +372,22 @@ pub fn the_checkpoint_of_a_compacted_log_without_chunks_keeps_its_base() {
             let image = compacted(stored);
             let empty = Config { joins: node == id(4), ..Config::new(node, voters(&[1, 2, 3])) };
             let config = Config { applied: Index(5), ..empty.clone() };
-            let log = Log::recover(config.clone(), image.clone(), 1, Time::ZERO).expect("a valid image");
+            let log = Log::recover(config.clone(), image.clone(), Seed::from_parts(1, 0), Time::ZERO)
+                .expect("a valid image");
 
             let mut replayed = Image::default();
             log.checkpoint(&mut |record| Log::absorb(&mut replayed, record).expect("records that fit"));
             assert_eq!(replayed.base, image.base);
             assert_eq!(replayed.entries, image.entries);
 
-            let restarted = Log::recover(config, replayed.clone(), 1, Time::ZERO).expect("a valid image");
+            let restarted = Log::recover(config, replayed.clone(), Seed::from_parts(1, 0), Time::ZERO)
+                .expect("a valid image");
             assert_eq!(restarted.status().delivered, log.status().delivered);
             assert_eq!(restarted.voters(), log.voters());
-            assert!(Log::recover(empty, replayed, 1, Time::ZERO).is_err(), "it starts without the state");
+            assert!(
+                Log::recover(empty, replayed, Seed::from_parts(1, 0), Time::ZERO).is_err(),
+                "it starts without the state"
+            );
         }
     }
 }
@@ -447,7 +453,7 @@ pub fn a_node_does_not_start_from_an_interrupted_bootstrap() {
     let mut starts = Vec::new();
     for record in config.bootstrap(at(10), "more state").expect("a valid start") {
         Log::absorb(&mut image, record).expect("records that fit");
-        starts.push(Log::recover(config.clone(), image.clone(), 1, Time::ZERO).is_ok());
+        starts.push(Log::recover(config.clone(), image.clone(), Seed::from_parts(1, 0), Time::ZERO).is_ok());
     }
     assert_eq!(starts.pop(), Some(true));
     assert!(!starts.contains(&true), "{starts:?}");

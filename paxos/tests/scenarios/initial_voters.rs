@@ -7,7 +7,7 @@ use quorate_paxos::{
     Machine, Outbox,
     log::{
         Body, Command, Config, ConfigError, Durable, Effect, Epoch, Image, Index, Log, LogId, Message,
-        RecoverError, Snapshot, Time, Voters,
+        RecoverError, Seed, Snapshot, Time, Voters,
     },
     synod::Ballot,
 };
@@ -53,7 +53,7 @@ fn commits(lab: &mut Lab, node: u64) -> bool {
 
 fn recover(image: Image, list: &[u64]) -> Log {
     let config = Config { joins: true, ..Config::new(id(1), voters(list)) };
-    Log::recover(config, image, 7, Time::ZERO).expect("a valid image")
+    Log::recover(config, image, Seed::from_parts(7, 0), Time::ZERO).expect("a valid image")
 }
 
 fn checkpoint(log: &Log) -> Image {
@@ -254,7 +254,7 @@ pub fn a_joint_list_is_rejected_in_the_configuration_and_kept_in_the_wal() {
 pub fn two_lists_with_too_many_voters_are_rejected() {
     let most: Vec<u64> = (10..).take(Voters::MAX - 1).chain([1]).collect();
     let config = Config::new(id(1), voters(&most));
-    let error = Log::recover(config, stored(&[1, 2]), 7, Time::ZERO).err();
+    let error = Log::recover(config, stored(&[1, 2]), Seed::from_parts(7, 0), Time::ZERO).err();
     assert_eq!(error, Some(RecoverError::VotersInDoubt { stored: Arc::new(voters(&[1, 2])) }));
 }
 

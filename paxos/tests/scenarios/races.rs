@@ -7,7 +7,7 @@ use core::time::Duration;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use quorate_machine::{Durable, Machine, Outbox, Time};
+use quorate_machine::{Durable, Machine, Outbox, Seed, Time};
 use quorate_paxos::{
     log::{
         Body, Command, Config, Counters, Entries, Entry, Epoch, Event, Index, Log, LogId, Message, Payload,
@@ -484,7 +484,9 @@ pub fn only_a_request_of_an_earlier_epoch_gets_a_response() {
 pub fn a_restarted_node_delivers_nothing_before_its_first_wake() {
     let lab = following();
     let image = lab.net.disk(id(1)).expect("its own records").clone();
-    let mut log = Log::recover(Config::new(id(1), voters(&[1, 2, 3])), image, 0, Time::ZERO).expect("valid");
+    let mut log =
+        Log::recover(Config::new(id(1), voters(&[1, 2, 3])), image, Seed::from_parts(0, 0), Time::ZERO)
+            .expect("valid");
 
     let message = message(LEADER, 2, fetched(&[EARLIER, LEADER]));
     log.receive(Time::ZERO, id(2), message, &mut Outbox::new());

@@ -1,6 +1,6 @@
 //! Durability and recovery of the node's generation.
 
-use quorate_machine::{Aside, Durable, OutboxOf, Ticket, Time};
+use quorate_machine::{Aside, Durable, OutboxOf, Seed, Ticket, Time};
 use thiserror::Error;
 
 use super::{
@@ -34,7 +34,7 @@ impl<M: Model> Durable for Monitor<M> {
         Ok(image.absorb(record)?)
     }
 
-    fn recover(config: Config<M>, image: Image, _seed: u64, now: Time) -> Result<Self, RecoverError> {
+    fn recover(config: Config<M>, image: Image, _seed: Seed, now: Time) -> Result<Self, RecoverError> {
         let generation = image.generation.checked_add(1).ok_or(RecoverError::NoMoreLives)?;
         let storage = Storage::Disk { recorded: image.generation };
         Ok(Self::create(config, generation, storage, now)?)

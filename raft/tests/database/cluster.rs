@@ -12,7 +12,7 @@ use std::{
 
 use quorate_machine::Rng;
 use quorate_raft::node::{
-    Builder, Bytes, Change, Command, Durable, Event, Image, Index, Lab, Message, NodeId, RaftNode, Role,
+    Builder, Bytes, Change, Command, Durable, Event, Image, Index, Lab, Message, NodeId, RaftNode, Role, Seed,
 };
 
 use super::{
@@ -134,7 +134,8 @@ impl Cluster {
 
         let image = self.lab.disk(id).cloned().unwrap_or_default();
         self.starts_ahead += u64::from(database.state.applied > image.last());
-        let (replica, mut raft) = Replica::start(database, builder, image, self.rng.draw(), self.lab.now())?;
+        let (replica, mut raft) =
+            Replica::start(database, builder, image, Seed::from_parts(self.rng.draw(), 0), self.lab.now())?;
         if self.settings.takes_checkpoints {
             raft.expect_checkpoints();
         }

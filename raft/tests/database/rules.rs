@@ -4,7 +4,7 @@ use std::{cell::Cell, rc::Rc, time::Duration};
 
 use quorate_raft::{
     Body, Payload,
-    node::{Builder, Bytes, Entry, Event, Image, Index, LogId, Message, NodeId, RaftNode, Term, Time},
+    node::{Builder, Bytes, Entry, Event, Image, Index, LogId, Message, NodeId, RaftNode, Seed, Term, Time},
 };
 
 use super::{
@@ -24,7 +24,13 @@ struct Follower {
 impl Follower {
     fn new() -> Self {
         let builder = Builder::new(NodeId(1), [(NodeId(1), ""), (LEADER, "")]).unwrap();
-        let started = Replica::start(Database::default(), builder, Image::default(), 7, Time::ZERO);
+        let started = Replica::start(
+            Database::default(),
+            builder,
+            Image::default(),
+            Seed::from_parts(7, 0),
+            Time::ZERO,
+        );
         let (replica, raft) = started.unwrap();
         Self { replica, raft, transfers: Vec::new() }
     }

@@ -1,6 +1,6 @@
 //! The code of "Your own tables" in the advanced topics.
 
-use quorate_raft::node::{Chunk, Entry, Image, Index, LogId, NodeId, Record, Snapshot, Term};
+use quorate_raft::node::{Chunk, Entry, Image, Index, LogId, NodeId, Record, Seed, Snapshot, Term};
 
 #[derive(Default)]
 struct Tables {
@@ -51,7 +51,7 @@ fn a_node_restarts_from_the_snapshot_in_its_tables() -> Result<(), Box<dyn std::
     let builder = Builder::new(NodeId(1), [(NodeId(1), "a:7000")])?;
     let now = Time::ZERO;
     let mut tables = Tables::default();
-    let mut node = Stepper::new(builder.clone().start(Image::default(), 7, now)?);
+    let mut node = Stepper::new(builder.clone().start(Image::default(), Seed::from_parts(7, 0), now)?);
     node.submit(now, Command::Propose("x".into()));
 
     for now in (0..5).map(Time::from_nanos) {
@@ -71,7 +71,7 @@ fn a_node_restarts_from_the_snapshot_in_its_tables() -> Result<(), Box<dyn std::
         }
     }
 
-    let restarted = builder.start(tables.into_image(), 7, now)?;
+    let restarted = builder.start(tables.into_image(), Seed::from_parts(7, 0), now)?;
     assert!(restarted.status().snapshot > LogId::ZERO);
     Ok(())
 }

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use quorate_raft::node::{Builder, Command, Effect, Event, Image, NodeId, RaftNode, Stepper, Time};
+use quorate_raft::node::{Builder, Command, Effect, Event, Image, NodeId, RaftNode, Seed, Stepper, Time};
 
 type Result<T> = std::result::Result<T, Box<dyn std::error::Error>>;
 
@@ -21,7 +21,7 @@ fn start(id: u64, stamp: Option<u64>, now: Time) -> Result<Node> {
         builder = builder.rejoin(stamp);
     }
 
-    let raft = Stepper::new(builder.start(Image::default(), 7, now)?);
+    let raft = Stepper::new(builder.start(Image::default(), Seed::from_parts(7, 0), now)?);
     Ok(Node { raft, state: Vec::new() })
 }
 

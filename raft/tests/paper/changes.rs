@@ -3,7 +3,8 @@
 use quorate_machine::Tag;
 use quorate_quorum::Voters;
 use quorate_raft::{
-    Body, Builder, Chunk, Command, Event, Image, Index, Message, Refusal, Rejected, Role, Snapshot, Time,
+    Body, Builder, Chunk, Command, Event, Image, Index, Message, Refusal, Rejected, Role, Seed, Snapshot,
+    Time,
 };
 
 use crate::lab::{ELECTION, HEARTBEAT, Lab, Packet, add, add_learner, carries_entries, id, remove};
@@ -386,7 +387,7 @@ fn a_rebuilt_snapshot_keeps_the_members() {
     let base = snapshot.last;
     let image = Image { term: base.term, base, snapshot: Some(rebuilt), ..Image::default() };
     let builder = Builder::new(id(1), [(id(1), "")]).expect("one voter");
-    let raft = builder.start(image, 0, Time::ZERO).expect("a valid image");
+    let raft = builder.start(image, Seed::from_parts(0, 0), Time::ZERO).expect("a valid image");
     assert_eq!(raft.members(), lab.raft(id(1)).members());
 }
 

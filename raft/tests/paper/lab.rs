@@ -13,7 +13,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use bytes::Bytes;
 use quorate_machine::{
-    Durable, Effect, Input, InputOf, Machine, NodeId, Outbox, OutboxOf, Tag, Ticket, Time,
+    Durable, Effect, Input, InputOf, Machine, NodeId, Outbox, OutboxOf, Seed, Tag, Ticket, Time,
 };
 use quorate_quorum::Voters;
 use quorate_raft::{
@@ -416,7 +416,8 @@ impl Lab {
         let node = self.node_mut(id);
         node.starts += 1;
         let seed = 1000 * id.0 + node.starts;
-        let raft = Builder::from(node.config.clone()).start(node.disk.clone(), seed, node.now);
+        let raft =
+            Builder::from(node.config.clone()).start(node.disk.clone(), Seed::from_parts(seed, 0), node.now);
         node.raft = Some(raft.expect("the records of a node are valid"));
         node.out = Outbox::new();
         node.holds_disk = false;

@@ -10,7 +10,7 @@ use std::{
     time::Duration,
 };
 
-use quorate_machine::{Durable, Input, InputOf, Machine, NodeId, OutboxOf, Tag, Ticket, Time};
+use quorate_machine::{Durable, Input, InputOf, Machine, NodeId, OutboxOf, Seed, Tag, Ticket, Time};
 use quorate_replication::{
     Bytes,
     follower::{Answer, Epochs, Fenced, Follower, Leader, Question, Reply},
@@ -232,7 +232,7 @@ impl Durable for Node {
         Ok(())
     }
 
-    fn recover(id: NodeId, log: Vec<Entry>, _: u64, now: Time) -> Result<Self, Fenced> {
+    fn recover(id: NodeId, log: Vec<Entry>, _: Seed, now: Time) -> Result<Self, Fenced> {
         let mut epochs = Epochs::default();
         for (epoch, _) in &log {
             epochs.append(*epoch, 1);

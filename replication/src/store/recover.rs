@@ -1,6 +1,6 @@
 use alloc::{collections::VecDeque, vec::Vec};
 
-use quorate_machine::{Aside, Clock, Durable, Rng, Time};
+use quorate_machine::{Aside, Clock, Durable, Rng, Seed, Time};
 use thiserror::Error;
 
 use super::{
@@ -44,13 +44,13 @@ impl Durable for Store {
         Ok(image.apply(&record)?)
     }
 
-    fn recover(config: Config, mut image: Image, seed: u64, now: Time) -> Result<Self, RecoverError> {
+    fn recover(config: Config, mut image: Image, seed: Seed, now: Time) -> Result<Self, RecoverError> {
         config.validate()?;
         if image.origin.is_some_and(|origin| origin.node != config.id) {
             return Err(RecoverError::OtherNode);
         }
 
-        let mut rng = Rng::new(seed);
+        let mut rng = Rng::new(seed.number());
         image.keys.rehash(rng.draw());
         let rounds = Rounds::new(&mut rng);
         // With this target, a write that was held back needs at least half of `give_up_after` to be admitted.

@@ -6,7 +6,7 @@ use std::{convert::Infallible, error::Error, hash::Hasher};
 
 use quorate_host::{
     Application, Commands, Config, Durable, Host, Identity, Input, InputOf, Limits, Listener, Machine,
-    NodeId, OutboxOf, Postcard, Tag, Ticket, Time,
+    NodeId, OutboxOf, Postcard, Seed, Tag, Ticket, Time,
 };
 use tokio::sync::mpsc;
 
@@ -59,7 +59,7 @@ impl Durable for Sum {
         Ok(())
     }
 
-    fn recover((): (), image: u64, _: u64, _: Time) -> Result<Self, Infallible> {
+    fn recover((): (), image: u64, _: Seed, _: Time) -> Result<Self, Infallible> {
         Ok(Self { sum: image, unsynced: Vec::new() })
     }
 
@@ -100,7 +100,6 @@ fn main() -> Result<(), Box<dyn Error>> {
         identity: Identity { cluster: "example".into(), node: NodeId(1) },
         data: folder.path().join("n1"),
         peers: [].into(), // the addresses of the other nodes
-        seed: 42,
         limits: Limits::default(),
     };
 

@@ -188,7 +188,6 @@ impl Cluster {
             identity: Identity { cluster: CLUSTER.into(), node: NodeId(node) },
             data: self.data(node),
             peers: self.addresses.clone(),
-            seed: 7,
             limits: self.limits.clone(),
         }
     }

@@ -2,15 +2,15 @@
 
 use std::{collections::BTreeSet, convert::Infallible, hash::Hasher};
 
-use quorate_host::{Application, Commands, Durable, Host, InputOf, Machine, OutboxOf, Postcard, Time};
+use quorate_host::{Application, Commands, Durable, Host, InputOf, Machine, OutboxOf, Postcard, Seed, Time};
 use quorate_sim::harness::copy_directory;
 
 use crate::common::Cluster;
 
 /// A state machine that only keeps its seed.
-struct Seed(u64);
+struct Seeded(u64);
 
-impl Machine for Seed {
+impl Machine for Seeded {
     type Message = ();
     type Command = ();
     type Record = ();
@@ -25,7 +25,7 @@ impl Machine for Seed {
     fn digest(&self, _: &mut dyn Hasher) {}
 }
 
-impl Durable for Seed {
+impl Durable for Seeded {
     type Config = ();
     type Image = ();
     type Error = Infallible;
@@ -34,8 +34,8 @@ impl Durable for Seed {
         Ok(())
     }
 
-    fn recover((): (), (): (), seed: u64, _: Time) -> Result<Self, Infallible> {
-        Ok(Self(seed))
+    fn recover((): (), (): (), seed: Seed, _: Time) -> Result<Self, Infallible> {
+        Ok(Self(seed.number()))
     }
 
     fn checkpoint(&self, _: &mut dyn FnMut(())) {}
@@ -44,7 +44,7 @@ impl Durable for Seed {
 struct Idle;
 
 impl Application for Idle {
-    type Machine = Seed;
+    type Machine = Seeded;
     type Codec = Postcard;
 
     fn on_event(&mut self, _: Time, (): (), _: &mut Commands<()>) {}
@@ -63,7 +63,7 @@ async fn seed_of_a_start(cluster: &mut Cluster, directory: &str) -> u64 {
 }
 
 #[tokio::test]
-pub(crate) async fn a_constant_seed_does_not_repeat_after_a_wipe_or_a_restore() {
+pub(crate) async fn the_seed_does_not_repeat_after_a_wipe_or_a_restore() {
     let mut cluster = Cluster::new(1);
     let first = seed_of_a_start(&mut cluster, "original").await;
 

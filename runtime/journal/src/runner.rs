@@ -3,14 +3,13 @@
 use std::{
     collections::VecDeque,
     fmt,
-    hash::{BuildHasher as _, RandomState},
     marker::PhantomData,
     sync::mpsc::{Receiver, sync_channel},
     task::Poll,
     time::{Duration, Instant},
 };
 
-use quorate_machine::{Durable, Effect, Input, InputOf, Machine, NodeId, Outbox, OutboxOf, Tag, Time};
+use quorate_machine::{Durable, Effect, Input, InputOf, Machine, NodeId, Outbox, OutboxOf, Seed, Tag, Time};
 use quorate_wire::{Codec, Postcard};
 
 use crate::{
@@ -83,10 +82,10 @@ where
     pub fn open_with(
         folder: Folder,
         limits: Limits,
-        recover: impl FnOnce(M::Image, u64, Time) -> Result<M, M::Error>,
+        recover: impl FnOnce(M::Image, Seed, Time) -> Result<M, M::Error>,
     ) -> Result<Self, OpenError<M::Error>> {
         // Nothing in the directory can make the seed unique, since it may have been restored from a copy.
-        let seed = RandomState::new().hash_one(());
+        let seed = Seed::random();
 
         let (inbox, requests) = inbox(limits.inputs_max);
         let notifier = inbox.clone();

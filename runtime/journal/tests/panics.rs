@@ -3,7 +3,7 @@
 use std::{path::Path, thread};
 
 use quorate_journal::{Folder, Journal, Limits, Postcard, Report};
-use quorate_machine::{Ticket, Time};
+use quorate_machine::{Seed, Ticket, Time};
 use quorate_raft::{Builder, Config, RaftNode, Record, Term, Voters};
 use quorate_sim::harness::eventually;
 
@@ -18,7 +18,7 @@ fn open(data: &Path, is_fatal: fn(&Report<'_>) -> bool) -> (RaftNode, Journal) {
 
     let folder = Folder::open(data, identity()).unwrap();
     let config = Config::new(identity().node, Voters::majority([identity().node]).unwrap());
-    let recover = |image| Builder::from(config).start(image, 1, Time::ZERO);
+    let recover = |image| Builder::from(config).start(image, Seed::from_parts(1, 0), Time::ZERO);
     let (raft, mut journal, _) =
         Journal::open::<RaftNode, Postcard>(folder, Limits::default(), recover, observe).unwrap();
 

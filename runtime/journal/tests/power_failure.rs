@@ -11,7 +11,7 @@ use std::{
 
 use quorate_journal::{
     Bytes, Codec, Folder, Identity, Journal, JournalFolderError, Limits, NodeId, OpenError, ReadOnlyFolder,
-    Recovery, Report, Ticket, Time,
+    Recovery, Report, Seed, Ticket, Time,
 };
 use quorate_machine::Rng;
 use quorate_quorum::Voters;
@@ -59,7 +59,7 @@ impl Node {
         let (notify, progressed) = mpsc::channel();
         let recover = |image: quorate_raft::Image| {
             term = image.term.0;
-            Builder::from(config).start(image, 0, Time::ZERO)
+            Builder::from(config).start(image, Seed::from_parts(0, 0), Time::ZERO)
         };
 
         let inherit_mutant = crate::inherit_mutant();

@@ -8,7 +8,7 @@ use std::{
 
 use quorate_journal::{
     DroppedTail, Folder, FolderError, Identity, Journal, JournalFolderError, Limits, NodeId, OpenError,
-    Postcard, ReadOnlyFolder, Ticket, Time,
+    Postcard, ReadOnlyFolder, Seed, Ticket, Time,
 };
 use quorate_quorum::Voters;
 use quorate_raft::{Builder, Config, RaftNode, Record, RecoverError, Term};
@@ -20,7 +20,7 @@ pub(super) fn open(data: &Path) -> Result<Folder, FolderError> {
 /// Writes a record for each term, with one sync, and returns the WAL.
 pub(super) fn write(data: &Path, terms: &[u64]) -> Vec<u8> {
     let config = Config::new(NodeId(1), Voters::majority([NodeId(1)]).unwrap());
-    let recover = |image| Builder::from(config).start(image, 0, Time::ZERO);
+    let recover = |image| Builder::from(config).start(image, Seed::from_parts(0, 0), Time::ZERO);
     let (_, mut journal, _) =
         Journal::open::<RaftNode, Postcard>(open(data).unwrap(), Limits::default(), recover, |_| {}).unwrap();
     for &term in terms {

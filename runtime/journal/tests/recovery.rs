@@ -4,7 +4,7 @@ use std::{convert::Infallible, fs, path::Path};
 
 use bytes::Bytes;
 use quorate_journal::{
-    Codec, Journal, JournalFolderError, Limits, NodeId, OpenError, Postcard, ReadOnlyFolder, Time,
+    Codec, Journal, JournalFolderError, Limits, NodeId, OpenError, Postcard, ReadOnlyFolder, Seed, Time,
 };
 use quorate_quorum::Voters;
 use quorate_raft::{Builder, Config, RaftNode, Record, RecoverError};
@@ -32,7 +32,7 @@ impl Codec<Record> for UnknownVariant {
 
 fn start(data: &Path) -> Result<(RaftNode, Journal), OpenError<RecoverError>> {
     let config = Config::new(NodeId(1), Voters::majority([NodeId(1)]).unwrap());
-    let recover = |image| Builder::from(config).start(image, 0, Time::ZERO);
+    let recover = |image| Builder::from(config).start(image, Seed::from_parts(0, 0), Time::ZERO);
     let (raft, journal, _) =
         Journal::open::<RaftNode, Postcard>(open(data).unwrap(), Limits::default(), recover, |_| {})?;
     Ok((raft, journal))

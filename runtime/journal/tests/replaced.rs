@@ -13,7 +13,7 @@ use std::{
     thread,
 };
 
-use quorate_journal::{Folder, FolderError, Journal, Limits, Postcard, Report, Ticket, Time, restore};
+use quorate_journal::{Folder, FolderError, Journal, Limits, Postcard, Report, Seed, Ticket, Time, restore};
 use quorate_quorum::Voters;
 use quorate_raft::{Builder, Config, RaftNode, Record, Term};
 use tempfile::TempDir;
@@ -95,7 +95,7 @@ fn recover(folder: &Arc<Folder>) -> (RaftNode, Journal) {
 fn try_to_recover(folder: &Arc<Folder>) -> Result<(RaftNode, Journal), Box<dyn Error>> {
     let node = identity().node;
     let config = Config::new(node, Voters::majority([node]).unwrap());
-    let recover = |image| Builder::from(config).start(image, 0, Time::ZERO);
+    let recover = |image| Builder::from(config).start(image, Seed::from_parts(0, 0), Time::ZERO);
 
     let inherit_mutant = crate::inherit_mutant();
     let observe = move |_: Report<'_>| inherit_mutant();

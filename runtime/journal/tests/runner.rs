@@ -10,7 +10,7 @@ use std::{
 use quorate_journal::{
     Ended, Folder, Identity, JournalFolderError, Limits, OpenError, Output, RunError, Runner,
 };
-use quorate_machine::{NodeId, Tag};
+use quorate_machine::{NodeId, Seed, Tag};
 use quorate_quorum::Voters;
 use quorate_raft::{Builder, Command, Config, Event, RaftNode};
 
@@ -106,8 +106,8 @@ fn seed_of_a_start(data: &Path) -> u64 {
     let folder = Folder::open(data, identity()).unwrap();
     let config = Config::new(NODE, Voters::majority([NODE]).unwrap());
     let mut given = None;
-    let recover = |image, seed, now| {
-        given = Some(seed);
+    let recover = |image, seed: Seed, now| {
+        given = Some(seed.number());
         Builder::from(config).start(image, seed, now)
     };
 

@@ -9,7 +9,7 @@ use std::{
 };
 
 use quorate_journal::{Folder, Identity, Journal, Limits, Postcard, Report};
-use quorate_machine::{Durable, InputOf, Machine, NodeId, OutboxOf, Ticket, Time};
+use quorate_machine::{Durable, InputOf, Machine, NodeId, OutboxOf, Seed, Ticket, Time};
 
 pub(super) struct Text {
     pieces: Vec<String>,
@@ -40,7 +40,7 @@ impl Durable for Text {
         Ok(())
     }
 
-    fn recover((): (), pieces: Vec<String>, _: u64, _: Time) -> Result<Self, Infallible> {
+    fn recover((): (), pieces: Vec<String>, _: Seed, _: Time) -> Result<Self, Infallible> {
         Ok(Self { pieces })
     }
 

@@ -8,7 +8,7 @@ use std::{
 };
 
 use quorate_journal::{
-    Durable, Folder, InputOf, Limits, Machine, NodeId, OutboxOf, Output, Runner, Tag, Time,
+    Durable, Folder, InputOf, Limits, Machine, NodeId, OutboxOf, Output, Runner, Seed, Tag, Time,
 };
 use quorate_raft::{Command, Event};
 
@@ -49,7 +49,7 @@ impl Durable for Keepalive {
         Ok(())
     }
 
-    fn recover(deadline: Option<Time>, (): (), _: u64, _: Time) -> Result<Self, Self::Error> {
+    fn recover(deadline: Option<Time>, (): (), _: Seed, _: Time) -> Result<Self, Self::Error> {
         Ok(Self { deadline })
     }
 

@@ -1,7 +1,7 @@
 //! Keeps Raft from starting until the host knows whether an empty node is new or must rejoin. Commands are
 //! retried meanwhile, as if there were no leader.
 
-use quorate_machine::{Durable as _, Input, InputOf, Time};
+use quorate_machine::{Durable as _, Input, InputOf, Seed, Time};
 use quorate_raft::{Image, RaftNode, Refusal};
 
 use crate::{
@@ -21,8 +21,13 @@ impl<S, Q> Protocol<S, Q> {
             image.rejoin_if_empty(stamp);
 
             // The same settings have been accepted at the start. If they were not, the node would stay held.
-            let Ok(raft) = start_raft(&self.config, self.catch_up.as_deref(), image, self.origin.id, now)
-            else {
+            let Ok(raft) = start_raft(
+                &self.config,
+                self.catch_up.as_deref(),
+                image,
+                Seed::from_parts(self.origin.id, 0),
+                now,
+            ) else {
                 return;
             };
             self.raft = raft;

@@ -2,7 +2,7 @@
 
 use core::mem;
 
-use quorate_machine::{Durable, Effect, Input, InputOf, Machine, NodeId, OutboxOf, Tag, Time};
+use quorate_machine::{Durable, Effect, Input, InputOf, Machine, NodeId, OutboxOf, Seed, Tag, Time};
 use quorate_quorum::Voters;
 use quorate_raft::{Body, Entries, Entry, Image, Index, LogId, Message, Payload, Role, Term};
 use quorate_replica::{
@@ -57,7 +57,7 @@ struct LaggingNode {
 impl LaggingNode {
     fn start(config: Config) -> Self {
         let applier = Applier::new(Count::default(), &config);
-        let node = Node::recover(config, Image::default(), 1, Time::ZERO).unwrap();
+        let node = Node::recover(config, Image::default(), Seed::from_parts(1, 0), Time::ZERO).unwrap();
         let out = OutboxOf::<Node>::new();
         let now = Time::ZERO;
         Self { node, applier, jobs: 0, out, now, sent: Vec::new(), events: Vec::new() }

@@ -3,7 +3,7 @@
 use core::{hash::Hasher, time::Duration};
 use std::collections::VecDeque;
 
-use quorate_machine::{Durable, Input, InputOf, Lab, Machine, NodeId, OutboxOf, Tag, Ticket, Time};
+use quorate_machine::{Durable, Input, InputOf, Lab, Machine, NodeId, OutboxOf, Seed, Tag, Ticket, Time};
 use quorate_quorum::Voters;
 use quorate_replica::{
     Broken, Command, Config, Event, Failure,
@@ -97,7 +97,7 @@ impl Durable for Tape {
         Ok(())
     }
 
-    fn recover((): (), kept: Self::Image, _: u64, _: Time) -> Result<Self, String> {
+    fn recover((): (), kept: Self::Image, _: Seed, _: Time) -> Result<Self, String> {
         Ok(Self { kept, waiting: VecDeque::new() })
     }
 

@@ -5,7 +5,7 @@ use core::{hash::Hasher, time::Duration};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use quorate_machine::{
-    Durable, Effect, Input, InputOf, Lab, Machine, NodeId, OutboxOf, Rng, Tag, Ticket, Time,
+    Durable, Effect, Input, InputOf, Lab, Machine, NodeId, OutboxOf, Rng, Seed, Tag, Ticket, Time,
 };
 use quorate_quorum::Voters;
 use quorate_raft::{Body, ConfigError, Entry, Image, Index, LogId, Payload, Role, Term};
@@ -103,7 +103,7 @@ impl Durable for Sum {
         Ok(())
     }
 
-    fn recover(settings: Settings, image: u64, _: u64, now: Time) -> Result<Self, String> {
+    fn recover(settings: Settings, image: u64, _: Seed, now: Time) -> Result<Self, String> {
         if settings.is_old && image % 2 == 1 {
             return Err(format!("{image} is odd"));
         }
@@ -379,7 +379,8 @@ pub(crate) fn late_records_of_an_ended_instance_have_no_effect() {
     };
 
     let mut node =
-        OnLeader::<Sum>::recover(config(NodeId(1), 3), Image::default(), 1, Time::ZERO).expect("a node");
+        OnLeader::<Sum>::recover(config(NodeId(1), 3), Image::default(), Seed::from_parts(1, 0), Time::ZERO)
+            .expect("a node");
     let mut inputs = VecDeque::from([Input::Receive {
         from: NodeId(3),
         message: Message::Log(quorate_raft::Message { term, body }),
@@ -481,7 +482,8 @@ pub(crate) fn the_applied_index_of_the_configuration_skips_no_records() {
 #[test]
 fn a_node_that_is_not_a_voter_does_not_start() {
     let id = NodeId(4);
-    let error = OnLeader::recover(config(id, 3), Image::default(), 1, Time::ZERO).unwrap_err();
+    let error =
+        OnLeader::recover(config(id, 3), Image::default(), Seed::from_parts(1, 0), Time::ZERO).unwrap_err();
     assert_eq!(error, RecoverError::Raft(ConfigError::NotAVoter { id }.into()));
 }
 
@@ -656,7 +658,8 @@ fn a_plain_start_after_a_lost_disk_loses_an_acknowledged_write() {
 #[test]
 fn a_machine_outside_learns_that_its_driver_writes_checkpoints() {
     let config = (Settings::default(), Group { id: NodeId(9), members: vec![ONLY] });
-    let mut outside = Outside::<Sum>::recover(config, 0, 1, Time::ZERO).expect("a machine");
+    let mut outside =
+        Outside::<Sum>::recover(config, 0, Seed::from_parts(1, 0), Time::ZERO).expect("a machine");
     outside.expect_checkpoints();
     assert!(outside.machine().expects_checkpoints);
 }

@@ -4,7 +4,7 @@
 use core::{convert::Infallible, fmt::Debug, hash::Hasher, time::Duration};
 use std::collections::HashMap;
 
-use quorate_machine::{Durable, Input, InputOf, Lab, Machine, NodeId, OutboxOf, Time};
+use quorate_machine::{Durable, Input, InputOf, Lab, Machine, NodeId, OutboxOf, Seed, Time};
 use quorate_quorum::Voters;
 use quorate_replica::on_leader::{Config, Event, OnLeader, RecordError};
 use serde::{Deserialize, Deserializer, Serialize, de::DeserializeOwned};
@@ -87,7 +87,7 @@ impl Durable for Writer {
         Ok(())
     }
 
-    fn recover(checkpoint: Record, (): (), _: u64, _: Time) -> Result<Self, Infallible> {
+    fn recover(checkpoint: Record, (): (), _: Seed, _: Time) -> Result<Self, Infallible> {
         Ok(Self { checkpoint })
     }
 
@@ -235,7 +235,7 @@ impl<R: Clone + PartialEq> Durable for List<R> {
         Ok(())
     }
 
-    fn recover(is_faulty: bool, records: Vec<R>, _: u64, _: Time) -> Result<Self, &'static str> {
+    fn recover(is_faulty: bool, records: Vec<R>, _: Seed, _: Time) -> Result<Self, &'static str> {
         Ok(Self { records, is_faulty })
     }
 

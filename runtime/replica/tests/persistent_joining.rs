@@ -6,7 +6,7 @@ use std::{convert::Infallible, time::Duration};
 use quorate_machine::{
     Durable, Effect,
     Either::{First, Second},
-    NodeId, Pair, Stepper, Time,
+    NodeId, Pair, Seed, Stepper, Time,
 };
 use quorate_quorum::Voters;
 use quorate_raft::{Builder, Image};
@@ -49,7 +49,7 @@ fn create(id: NodeId, lines: Vec<Line>) -> (Node, Applier<Ledger, LedgerQuery>) 
     }
 
     let applier = Applier::open(database, config, &owner).unwrap();
-    let node = Node::recover(applier.setup(), image, id.0, Time::ZERO).unwrap();
+    let node = Node::recover(applier.setup(), image, Seed::from_parts(id.0, 0), Time::ZERO).unwrap();
     (node, applier)
 }
 
@@ -59,7 +59,9 @@ fn lines_after_joining(confirmed: Confirmed) -> usize {
     let mut leader = Stepper::new(leader);
 
     let (new, mut new_applier) = create(NEW, Vec::new());
-    let other = Builder::from(raft_config(NEW, NEW)).start(Image::default(), 7, Time::ZERO).unwrap();
+    let other = Builder::from(raft_config(NEW, NEW))
+        .start(Image::default(), Seed::from_parts(7, 0), Time::ZERO)
+        .unwrap();
     let mut new = Stepper::new(Pair::new(other, new));
 
     let mut now = Time::ZERO;

@@ -2,7 +2,7 @@
 
 use core::time::Duration;
 
-use quorate_machine::{Durable, NodeId};
+use quorate_machine::{Durable, NodeId, Seed};
 use quorate_quorum::Voters;
 use quorate_replica::{Command, Config, Event};
 
@@ -25,7 +25,10 @@ fn assert_own_replies(ids: [NodeId; 3]) {
     let mut lab = TextLab::new();
     for id in ids {
         let config = Config::new(quorate_raft::Config::new(id, Voters::majority(ids).unwrap()));
-        lab.start_with(id, |image, _, now| Node::recover((config, Texts::default()), image, 7, now)).unwrap();
+        lab.start_with(id, |image, _, now| {
+            Node::recover((config, Texts::default()), image, Seed::from_parts(7, 0), now)
+        })
+        .unwrap();
     }
     lab.run(Duration::from_secs(2));
 

@@ -26,7 +26,7 @@ mod throttle;
 mod timers;
 pub(crate) mod view;
 
-pub use quorate_machine::{Durable, Effect, Input, Lab, Machine, NodeId, Outbox, Tag, Time};
+pub use quorate_machine::{Durable, Effect, Input, Lab, Machine, NodeId, Outbox, Seed, Tag, Time};
 
 pub use self::{
     command::{Command, Event, Reply},

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use quorate_gossip::{Body, Builder, Command, Event, Gossip, Message};
-use quorate_machine::{Effect, EffectOf, Input, Machine as _, NodeId, OutboxOf, Tag, Time};
+use quorate_machine::{Effect, EffectOf, Input, Machine as _, NodeId, OutboxOf, Seed, Tag, Time};
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -100,7 +100,7 @@ impl Member for Caller {
 impl Protocol for Caller {
     type Machine = Gossip;
 
-    fn start(&mut self, (): (), seed: u64, now: Time) -> Gossip {
+    fn start(&mut self, (): (), seed: Seed, now: Time) -> Gossip {
         self.routes.clear();
         self.members.clear();
         self.builder.clone().start(seed, now).expect("the settings are valid")

@@ -7,7 +7,7 @@ use std::{
 };
 
 use quorate_machine::{
-    Durable, Effect, EffectOf, Input, InputOf, Machine, NodeId, OutboxOf, Tag, Ticket, Time,
+    Durable, Effect, EffectOf, Input, InputOf, Machine, NodeId, OutboxOf, Seed, Tag, Ticket, Time,
 };
 
 /// The time at which a run begins.
@@ -26,7 +26,7 @@ pub(crate) trait Protocol {
     type Machine: Durable<Message: Debug, Record: Clone, Event: Debug, Image: Debug, Error: Debug>;
 
     /// Starts the state machine, and forgets what only the previous one knew.
-    fn start(&mut self, image: ImageOf<Self>, seed: u64, now: Time) -> Self::Machine;
+    fn start(&mut self, image: ImageOf<Self>, seed: Seed, now: Time) -> Self::Machine;
 
     /// The tag of the command that this event responds to.
     fn tag_of(event: &EventOf<Self>) -> Option<Tag>;
@@ -69,7 +69,7 @@ pub(crate) struct Node<P: Protocol> {
 impl<P: Protocol> Node<P> {
     /// Starts a node with an empty disk. Each restart uses the next seed.
     pub(crate) fn new(id: NodeId, mut protocol: P, seed: u64, now: Time) -> Self {
-        let machine = protocol.start(ImageOf::<P>::default(), seed, now);
+        let machine = protocol.start(ImageOf::<P>::default(), Seed::from_parts(seed, 0), now);
         Self {
             id,
             protocol,
@@ -169,7 +169,7 @@ impl<P: Protocol> Node<P> {
         self.written = self.durable.clone();
 
         self.seed += 1;
-        self.machine = self.protocol.start(self.durable.clone(), self.seed, now);
+        self.machine = self.protocol.start(self.durable.clone(), Seed::from_parts(self.seed, 0), now);
         assert_eq!(
             fold_of_checkpoint(&self.machine),
             self.durable,

@@ -2,7 +2,9 @@
 
 use core::time::Duration;
 
-use quorate_machine::{Durable as _, Effect, EffectOf, Input, Machine as _, NodeId, OutboxOf, Tag, Time};
+use quorate_machine::{
+    Durable as _, Effect, EffectOf, Input, Machine as _, NodeId, OutboxOf, Seed, Tag, Time,
+};
 use quorate_paxos::log::{Body, Command, Config, Event, Image, Index, Log, Message};
 use quorate_quorum::Voters;
 use serde::{Deserialize, Serialize};
@@ -109,7 +111,7 @@ impl Member for Caller {
 impl Protocol for Caller {
     type Machine = Log;
 
-    fn start(&mut self, image: Image, seed: u64, now: Time) -> Log {
+    fn start(&mut self, image: Image, seed: Seed, now: Time) -> Log {
         if !self.is_persistent {
             self.delivered = Index::ZERO;
         }

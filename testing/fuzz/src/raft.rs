@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use bytes::Bytes;
 use quorate_machine::{
-    Durable as _, Effect, EffectOf, Input, Machine as _, NodeId, OutboxOf, Tag, Ticket, Time,
+    Durable as _, Effect, EffectOf, Input, Machine as _, NodeId, OutboxOf, Seed, Tag, Ticket, Time,
 };
 use quorate_quorum::Voters;
 use quorate_raft::{Command, Config, Event, Image, Index, Message, RaftNode, Record};
@@ -169,10 +169,11 @@ struct Checks {
 impl Protocol for Checks {
     type Machine = RaftNode;
 
-    fn start(&mut self, image: Image, _: u64, now: Time) -> RaftNode {
+    fn start(&mut self, image: Image, _: Seed, now: Time) -> RaftNode {
         self.delivered = Index::ZERO;
         self.committed = Index::ZERO;
-        RaftNode::recover(self.config.clone().into(), image, SEED, now).expect("an image of its own records")
+        RaftNode::recover(self.config.clone().into(), image, Seed::from_parts(SEED, 0), now)
+            .expect("an image of its own records")
     }
 
     fn tag_of(event: &Event) -> Option<Tag> {
@@ -255,7 +256,9 @@ pub fn records(data: &[u8]) {
         }
     }
 
-    let Ok(mut raft) = RaftNode::recover(config(*choice, ID).into(), image.clone(), SEED, START) else {
+    let Ok(mut raft) =
+        RaftNode::recover(config(*choice, ID).into(), image.clone(), Seed::from_parts(SEED, 0), START)
+    else {
         return;
     };
     assert_eq!(fold_of_checkpoint(&raft), image, "the recovered node differs from its image");

@@ -2,7 +2,9 @@
 
 use core::time::Duration;
 
-use quorate_machine::{Durable as _, Effect, EffectOf, Input, Machine as _, NodeId, OutboxOf, Tag, Time};
+use quorate_machine::{
+    Durable as _, Effect, EffectOf, Input, Machine as _, NodeId, OutboxOf, Seed, Tag, Time,
+};
 use quorate_replication::{
     Seen,
     store::{Command, Config, Copies, Event, Image, Store},
@@ -87,7 +89,7 @@ impl Member for Caller {
 impl Protocol for Caller {
     type Machine = Store;
 
-    fn start(&mut self, image: Image, seed: u64, now: Time) -> Store {
+    fn start(&mut self, image: Image, seed: Seed, now: Time) -> Store {
         Store::recover(self.config.clone(), image, seed, now).expect("an image of its own records")
     }
 

@@ -3,7 +3,7 @@
 use core::time::Duration;
 use std::collections::VecDeque;
 
-use quorate_machine::{Effect, EffectOf, Input, Machine as _, NodeId, OutboxOf, Tag, Time};
+use quorate_machine::{Effect, EffectOf, Input, Machine as _, NodeId, OutboxOf, Seed, Tag, Time};
 use quorate_txn::commit::{Body, Builder, Command, Commit, Config, Event, Image, Message, Txn, Vote};
 use serde::{Deserialize, Serialize};
 
@@ -88,7 +88,7 @@ impl Member for Caller {
 impl Protocol for Caller {
     type Machine = Commit;
 
-    fn start(&mut self, image: Image, _: u64, now: Time) -> Commit {
+    fn start(&mut self, image: Image, _: Seed, now: Time) -> Commit {
         self.has_recovered = false;
         self.owed.clear();
 

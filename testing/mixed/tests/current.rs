@@ -7,7 +7,7 @@ mod paxos;
 #[path = "both/raft.rs"]
 mod raft;
 
-use quorate_machine::{self as machine, Time};
+use quorate_machine::{self as machine, Seed, Time};
 use quorate_raft::node as raft_node;
 
 use crate::{
@@ -16,7 +16,7 @@ use crate::{
     settings::Protocol,
 };
 
-pub fn start(start: &Start, wal: &[Vec<u8>], seed: u64, now: Time) -> Box<dyn Process> {
+pub fn start(start: &Start, wal: &[Vec<u8>], seed: Seed, now: Time) -> Box<dyn Process> {
     match start.settings.protocol {
         Protocol::Raft | Protocol::FixedRaft => driver::start::<raft_node::RaftNode>(start, wal, seed, now),
         Protocol::Paxos => driver::start::<quorate_paxos::log::Log>(start, wal, seed, now),

@@ -3,7 +3,7 @@
 
 use std::{convert::Infallible, hash::Hasher};
 
-use quorate_machine::{Durable, InputOf, Machine, NodeId, OutboxOf, Tag, Time};
+use quorate_machine::{Durable, InputOf, Machine, NodeId, OutboxOf, Seed, Tag, Time};
 
 use crate::{current, released, settings::Settings};
 
@@ -152,9 +152,9 @@ impl Durable for Node {
         Ok(())
     }
 
-    fn recover(start: Start, wal: Self::Image, seed: u64, now: Time) -> Result<Self, Infallible> {
+    fn recover(start: Start, wal: Self::Image, seed: Seed, now: Time) -> Result<Self, Infallible> {
         let process = match start.version {
-            Version::Released => released::start(&start, &wal, seed, now),
+            Version::Released => released::start(&start, &wal, seed.number(), now),
             Version::Current => current::start(&start, &wal, seed, now),
         };
         Ok(Self(process))

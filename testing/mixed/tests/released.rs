@@ -18,6 +18,9 @@ use crate::{
     settings::Protocol,
 };
 
+/// The last release takes a number.
+type Seed = u64;
+
 pub fn start(start: &Start, wal: &[Vec<u8>], seed: u64, now: Time) -> Box<dyn Process> {
     match start.settings.protocol {
         Protocol::Raft => driver::start::<raft_node::RaftNode>(start, wal, seed, now),

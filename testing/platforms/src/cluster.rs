@@ -4,7 +4,7 @@ use alloc::{collections::BTreeMap, format, string::String, vec::Vec};
 use core::{convert::Infallible, fmt::Debug, time::Duration};
 
 use bytes::{Bytes, BytesMut};
-use quorate_machine::{Durable, Effect, Machine, NodeId, Rng, Stepper, Time};
+use quorate_machine::{Durable, Effect, Machine, NodeId, Rng, Seed, Stepper, Time};
 use quorate_wire::{Codec, Postcard, frame};
 use serde::{Serialize, de::DeserializeOwned};
 
@@ -33,7 +33,7 @@ pub(crate) trait Application: Default {
     /// The time between two commands.
     const PACE: Duration = Duration::from_millis(40);
 
-    fn start(id: NodeId, image: Image<Self>, seed: u64, now: Time) -> Self::Machine;
+    fn start(id: NodeId, image: Image<Self>, seed: Seed, now: Time) -> Self::Machine;
 
     fn command(number: u64) -> Command<Self>;
 
@@ -136,7 +136,12 @@ impl<A: Application> Cluster<'_, A> {
         for record in &self.wals[node] {
             A::Machine::absorb(&mut image, decode(record)).unwrap();
         }
-        let stepper = Stepper::new(A::start(IDS[node], image, self.rng.draw(), self.now));
+        let stepper = Stepper::new(A::start(
+            IDS[node],
+            image,
+            Seed::from_parts(self.rng.draw(), self.now.as_nanos()),
+            self.now,
+        ));
         self.processes[node] = Some(Process { stepper, application: A::default() });
 
         // What the recovery emits is not counted, so a restored snapshot in the tally has come from a peer.

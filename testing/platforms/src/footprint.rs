@@ -4,7 +4,7 @@ use alloc::vec;
 use core::time::Duration;
 
 use quorate_hashring::Maglev;
-use quorate_machine::{Effect, NodeId, Stepper, Time};
+use quorate_machine::{Effect, NodeId, Seed, Stepper, Time};
 use quorate_raft::node::{Builder, Command, Event, Image};
 
 use crate::{
@@ -31,7 +31,7 @@ pub(crate) fn default_maglev(digest: &mut Digest) {
 /// Writes 32 bytes ten times a second. The WAL is not kept, as if it were on a disk.
 fn write(digest: &mut Digest, builder: Builder) {
     let mut now = Time::ZERO;
-    let mut node = Stepper::new(builder.start(Image::default(), 1, now).unwrap());
+    let mut node = Stepper::new(builder.start(Image::default(), Seed::from_parts(1, 0), now).unwrap());
     let mut acknowledged = 0;
 
     for _ in 0..WRITES {

@@ -5,7 +5,7 @@ use core::time::Duration;
 
 use bytes::Bytes;
 use quorate_gossip::{Builder, Command, Event, Gossip, Why};
-use quorate_machine::{NodeId, Time};
+use quorate_machine::{NodeId, Seed, Time};
 
 use crate::{
     cluster::{self, Application, IDS, payload},
@@ -35,7 +35,7 @@ impl Application for Member {
     type Machine = Gossip;
     const PACE: Duration = Duration::from_millis(250);
 
-    fn start(id: NodeId, (): (), seed: u64, now: Time) -> Gossip {
+    fn start(id: NodeId, (): (), seed: Seed, now: Time) -> Gossip {
         Builder::lan(id, address_of(id)).start(seed, now).unwrap()
     }
 

@@ -1,6 +1,6 @@
 //! The Paxos log, which is compacted while a node is down, and the registers.
 
-use quorate_machine::{Durable, NodeId, Time};
+use quorate_machine::{Durable, NodeId, Seed, Time};
 use quorate_paxos::{
     Voters,
     log::{self, Log},
@@ -33,7 +33,7 @@ struct Writer;
 impl Application for Writer {
     type Machine = Log;
 
-    fn start(id: NodeId, image: Image<Self>, seed: u64, now: Time) -> Log {
+    fn start(id: NodeId, image: Image<Self>, seed: Seed, now: Time) -> Log {
         let defaults = log::Config::new(id, Voters::majority(IDS).unwrap());
         let config = log::Config {
             log_bytes_max: 1_500,
@@ -72,7 +72,7 @@ struct Swapper;
 impl Application for Swapper {
     type Machine = Registers;
 
-    fn start(id: NodeId, image: Image<Self>, seed: u64, now: Time) -> Registers {
+    fn start(id: NodeId, image: Image<Self>, seed: Seed, now: Time) -> Registers {
         let config = registers::Config::new(id, Voters::majority(IDS).unwrap());
         Registers::recover(config, image, seed, now).unwrap()
     }

@@ -2,7 +2,7 @@
 
 use core::time::Duration;
 
-use quorate_machine::{Durable, NodeId, Time};
+use quorate_machine::{Durable, NodeId, Seed, Time};
 use quorate_phi_detector::{
     Detector, Threshold,
     memory::{Decay, Window},
@@ -30,7 +30,7 @@ impl Application for Watcher {
     type Machine = Monitor<Normal>;
     const PACE: Duration = Duration::from_millis(500);
 
-    fn start(id: NodeId, image: Image<Self>, seed: u64, now: Time) -> Self::Machine {
+    fn start(id: NodeId, image: Image<Self>, seed: Seed, now: Time) -> Self::Machine {
         let config = Config::for_interval(id, Duration::from_secs(1)).unwrap();
         Monitor::recover(config, image, seed, now).unwrap()
     }

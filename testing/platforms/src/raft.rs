@@ -2,7 +2,7 @@
 
 use alloc::vec;
 
-use quorate_machine::{NodeId, Time};
+use quorate_machine::{NodeId, Seed, Time};
 use quorate_raft::node::{Builder, Change, Command, Event, RaftNode};
 
 use crate::{
@@ -27,7 +27,7 @@ struct Writer;
 impl Application for Writer {
     type Machine = RaftNode;
 
-    fn start(id: NodeId, image: Image<Self>, seed: u64, now: Time) -> RaftNode {
+    fn start(id: NodeId, image: Image<Self>, seed: Seed, now: Time) -> RaftNode {
         let builder = Builder::new(id, IDS.map(|id| (id, "address"))).unwrap().configure(|config| {
             config.log_bytes_max = 2_000;
             config.log_keep_entries = 4;

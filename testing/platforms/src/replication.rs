@@ -1,6 +1,6 @@
 //! The leaderless store: blind writes create siblings, and the client deletes those that it reads.
 
-use quorate_machine::{Durable, NodeId, Time};
+use quorate_machine::{Durable, NodeId, Seed, Time};
 use quorate_replication::{
     Command, Event, Seen, Store,
     store::{Config, Copies},
@@ -24,7 +24,7 @@ struct Client;
 impl Application for Client {
     type Machine = Store;
 
-    fn start(id: NodeId, image: Image<Self>, seed: u64, now: Time) -> Store {
+    fn start(id: NodeId, image: Image<Self>, seed: Seed, now: Time) -> Store {
         Store::recover(Config::new(id, IDS), image, seed, now).unwrap()
     }
 

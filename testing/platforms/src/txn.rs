@@ -3,7 +3,7 @@
 use alloc::vec;
 use core::time::Duration;
 
-use quorate_machine::{Durable, NodeId, Time};
+use quorate_machine::{Durable, NodeId, Seed, Time};
 use quorate_txn::{
     commit::{self, Commit, Vote},
     saga::{
@@ -40,7 +40,7 @@ impl Application for Services {
     type Machine = Executor;
     const PACE: Duration = Duration::from_millis(500);
 
-    fn start(id: NodeId, image: Image<Self>, seed: u64, now: Time) -> Executor {
+    fn start(id: NodeId, image: Image<Self>, seed: Seed, now: Time) -> Executor {
         let bookings = [Step::undoable("hotel"), Step::undoable("car")];
         let plan = Plan::new("trip").stage(bookings).stage([Step::pivot("pay")]);
         Executor::recover(saga::Config::new(id, vec![plan]), image, seed, now).unwrap()
@@ -80,7 +80,7 @@ struct Participant {
 impl Application for Participant {
     type Machine = Commit;
 
-    fn start(id: NodeId, image: Image<Self>, seed: u64, now: Time) -> Commit {
+    fn start(id: NodeId, image: Image<Self>, seed: Seed, now: Time) -> Commit {
         Commit::recover(commit::Config::new(id), image, seed, now).unwrap()
     }
 

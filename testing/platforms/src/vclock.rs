@@ -3,7 +3,7 @@
 use alloc::{string::ToString, vec};
 use core::{array, fmt::Debug};
 
-use quorate_machine::{Durable, NodeId, Rng, Time};
+use quorate_machine::{Durable, NodeId, Rng, Seed, Time};
 use quorate_vclock::{
     BloomClock, CausalContext, Dot, Hlc, HlcStamp, Siblings, VClock,
     broadcast::{Broadcast, Command, Config, Event},
@@ -32,7 +32,7 @@ struct Sender {
 impl Application for Sender {
     type Machine = Broadcast;
 
-    fn start(id: NodeId, image: Image<Self>, seed: u64, now: Time) -> Broadcast {
+    fn start(id: NodeId, image: Image<Self>, seed: Seed, now: Time) -> Broadcast {
         Broadcast::recover(Config::new(id, 1, IDS.into()), image, seed, now).unwrap()
     }
 

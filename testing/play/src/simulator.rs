@@ -7,7 +7,7 @@ use std::{
     time::Duration,
 };
 
-use quorate_machine::{Durable, Lab, Machine as _, NodeId, Rng, Time};
+use quorate_machine::{Durable, Lab, Machine as _, NodeId, Rng, Seed, Time};
 
 use crate::{
     demo::{Demo, World, join_names},
@@ -269,7 +269,10 @@ impl<S: Demo> Simulator<S> {
         let Some(disk) = self.world.lab.disk(id) else { return };
         let Some(config) = S::config(id, &self.world.ids) else { return };
         let unused_seed = 0;
-        let Ok(machine) = S::Machine::recover(config, disk.clone(), unused_seed, now) else { return };
+        let Ok(machine) = S::Machine::recover(config, disk.clone(), Seed::from_parts(unused_seed, 0), now)
+        else {
+            return;
+        };
         if let Some(timeline) = self.timelines.get_mut(&id) {
             timeline.record(now, self.demo.view(id, &machine).with_role("down"), None);
         }

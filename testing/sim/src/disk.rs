@@ -238,6 +238,7 @@ mod tests {
     use quorate_machine::{InputOf, Machine, OutboxOf, Time};
 
     use super::*;
+    use quorate_machine::Seed;
 
     /// A machine whose image is the list of its records.
     struct List;
@@ -267,7 +268,7 @@ mod tests {
             Ok(())
         }
 
-        fn recover((): (), _: Vec<u64>, _: u64, _: Time) -> Result<Self, Infallible> {
+        fn recover((): (), _: Vec<u64>, _: Seed, _: Time) -> Result<Self, Infallible> {
             Ok(Self)
         }
 

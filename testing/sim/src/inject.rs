@@ -15,14 +15,13 @@ use crate::{
     report::{Counters, Verdict},
     subject::{App, Subject},
     wal_bytes::WalState,
-    world::{ScheduledEvent, World, streams},
+    world::{ScheduledEvent, World, seed_of_start},
 };
 
 impl<S: Subject> World<'_, S> {
     /// Recovers the node's machine from its image.
     pub(crate) fn start(&mut self, index: usize) -> Result<(), Verdict> {
-        let seed =
-            self.rng.fork(streams::MACHINES).fork(index as u64).fork(self.nodes[index].incarnation).draw();
+        let seed = seed_of_start(&self.rng, index, self.nodes[index].incarnation, self.now);
         let node = &mut self.nodes[index];
         let config = self.subject.config(node.id, self.plan, &node.app);
         let local = node.clock.local(self.now);

@@ -1,6 +1,6 @@
 use core::{fmt::Debug, time::Duration};
 
-use quorate_machine::{Durable, InputOf, Machine, NodeId, OutboxOf, Rng, Tag, Time};
+use quorate_machine::{Durable, InputOf, Machine, NodeId, OutboxOf, Rng, Seed, Tag, Time};
 
 use crate::{
     bandwidth::Bandwidth,
@@ -44,7 +44,7 @@ pub trait Subject: Sync + Sized {
         _plan: &Plan,
         config: ConfigOf<Self>,
         image: ImageOf<Self>,
-        seed: u64,
+        seed: Seed,
         now: Time,
     ) -> Result<Self::Machine, <Self::Machine as Durable>::Error> {
         Self::Machine::recover(config, image, seed, now)

@@ -1,6 +1,6 @@
 use core::time::Duration;
 
-use quorate_machine::{Durable, Input, Machine, NodeId, Rng, Tag, Ticket, Time};
+use quorate_machine::{Durable, Input, Machine, NodeId, Rng, Seed, Tag, Ticket, Time};
 
 use crate::{
     bandwidth::Bandwidth,
@@ -126,6 +126,12 @@ pub(crate) mod streams {
     pub(crate) const CORRUPTION: u64 = 8;
     pub(crate) const ENDURANCE: u64 = 9;
     pub(crate) const AIM: u64 = 10;
+}
+
+/// The seed for a start of the node with this index. Its wall-clock time rises with each start, even within one instant.
+pub(crate) fn seed_of_start(rng: &Rng, index: usize, incarnation: u64, now: Time) -> Seed {
+    let number = rng.fork(streams::MACHINES).fork(index as u64).fork(incarnation).draw();
+    Seed::from_parts(number, now.as_nanos().saturating_add(incarnation))
 }
 
 /// The client command number `k` of the plan with this seed.

@@ -3,7 +3,7 @@
 
 use core::{convert::Infallible, time::Duration};
 
-use quorate_machine::{Durable, Input, InputOf, Machine, NodeId, OutboxOf, Rng, Tag, Ticket, Time};
+use quorate_machine::{Durable, Input, InputOf, Machine, NodeId, OutboxOf, Rng, Seed, Tag, Ticket, Time};
 use quorate_sim::{
     Answers, App, Bounds, Check, Invariant, Kind, Node, Objection, Plan, Step, Subject, View, check, depth,
     explore::{self, Breach, Explored, Scope, explore},
@@ -78,7 +78,7 @@ impl Durable for Sum {
         Ok(())
     }
 
-    fn recover(kept: u64, image: u64, _: u64, _: Time) -> Result<Self, Infallible> {
+    fn recover(kept: u64, image: u64, _: Seed, _: Time) -> Result<Self, Infallible> {
         assert!(kept <= image, "the application kept {kept}, the machine only {image}");
         Ok(Self { sum: image, unsynced: Vec::new() })
     }

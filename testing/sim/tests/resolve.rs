@@ -2,7 +2,7 @@
 
 use std::{convert::Infallible, hash::Hasher};
 
-use quorate_machine::{Durable, Effect, Input, InputOf, Machine, NodeId, OutboxOf, Rng, Tag, Time};
+use quorate_machine::{Durable, Effect, Input, InputOf, Machine, NodeId, OutboxOf, Rng, Seed, Tag, Time};
 use quorate_sim::{
     Bounds, Plan, Step, Subject, View,
     explore::{self, Breach, Explored, explore},
@@ -74,7 +74,7 @@ impl Durable for Caller {
         Ok(())
     }
 
-    fn recover(id: NodeId, (): (), _: u64, _: Time) -> Result<Self, Infallible> {
+    fn recover(id: NodeId, (): (), _: Seed, _: Time) -> Result<Self, Infallible> {
         Ok(Self { steps: if id == NodeId(1) { 2 } else { 0 }, received: Vec::new() })
     }
 

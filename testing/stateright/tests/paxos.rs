@@ -1,6 +1,6 @@
 //! The clients of a register on the Paxos log.
 
-use quorate_machine::{Durable, NodeId, Tag, Time};
+use quorate_machine::{Durable, NodeId, Seed, Tag, Time};
 use quorate_paxos::{
     Voters,
     log::{Command, Config, Event, Image, Index, Log, Role},
@@ -57,7 +57,7 @@ impl App for OnPaxos {
     fn start(&self, id: NodeId, _: u64, image: Image) -> Log {
         let config = Config::new(id, Voters::majority((0..self.voters).map(NodeId)).unwrap());
         let config = Config { joins: id.0 >= self.voters, log_keep_entries: 0, ..config };
-        Log::recover(config, image, 1, Time::ZERO).unwrap()
+        Log::recover(config, image, Seed::from_parts(1, 0), Time::ZERO).unwrap()
     }
 
     fn commands(&self, id: NodeId, kind: Kind) -> Vec<Command> {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use quorate_machine::{NodeId, Tag, Time};
+use quorate_machine::{NodeId, Seed, Tag, Time};
 use quorate_raft::node::{Builder, Change, Command, Event, Image, Index, RaftNode, Role, Term};
 use quorate_stateright::{App, Cluster, Kind, World};
 use stateright::Property;
@@ -81,7 +81,7 @@ impl App for OnRaft {
             // Figure 8 of the paper needs entries that are sent one by one.
             config.batch_entries_max = if self.chores.contains(&Chore::Compact) { 8 } else { 1 };
         });
-        builder.start(image, 1, Time::ZERO).unwrap()
+        builder.start(image, Seed::from_parts(1, 0), Time::ZERO).unwrap()
     }
 
     fn commands(&self, id: NodeId, kind: Kind) -> Vec<Command> {

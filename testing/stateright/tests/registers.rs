@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use quorate_machine::{Durable, NodeId, Tag, Time};
+use quorate_machine::{Durable, NodeId, Seed, Tag, Time};
 use quorate_paxos::{
     Bytes, Voters,
     registers::{Command, Config, Event, Image, Registers},
@@ -65,7 +65,7 @@ impl App for Swaps {
     fn start(&self, id: NodeId, nth: u64, image: Image) -> Registers {
         let config = Config::new(id, Voters::majority((0..self.nodes).map(NodeId)).unwrap());
         let config = Config { outcome_timeout: Duration::from_millis(450), ..config };
-        Registers::recover(config, image, 16 * nth + id.0, Time::ZERO).unwrap()
+        Registers::recover(config, image, Seed::from_parts(16 * nth + id.0, 0), Time::ZERO).unwrap()
     }
 
     fn commands(&self, _: NodeId, kind: Kind) -> Vec<Command> {

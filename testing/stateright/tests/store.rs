@@ -3,7 +3,7 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use quorate_machine::{Durable, NodeId, Tag, Time};
+use quorate_machine::{Durable, NodeId, Seed, Tag, Time};
 use quorate_replication::{
     Bytes, Command, Event, Seen, Store,
     store::{Config, Copies, Image},
@@ -115,7 +115,7 @@ impl App for Sessions {
         // Node 0 needs a message for each key of a transfer.
         let message_bytes_max = if id.0 == 0 { 1 } else { config.message_bytes_max };
         let config = Config { give_up_after: Self::DOWNTIME, siblings_max: 3, message_bytes_max, ..config };
-        Store::recover(config, image, 16 * nth + id.0, Time::ZERO).unwrap()
+        Store::recover(config, image, Seed::from_parts(16 * nth + id.0, 0), Time::ZERO).unwrap()
     }
 
     fn commands(&self, id: NodeId, kind: Kind) -> Vec<Command> {

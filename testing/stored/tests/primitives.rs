@@ -6,7 +6,7 @@ use std::{sync::mpsc, time::Duration};
 
 use bytes::Bytes;
 use quorate_journal::ReadOnlyFolder;
-use quorate_machine::{Durable, Lab, NodeId};
+use quorate_machine::{Durable, Lab, NodeId, Seed};
 use quorate_wire::Postcard;
 use serde::{Serialize, de::DeserializeOwned};
 
@@ -83,7 +83,10 @@ fn assert_raft_base_is_kept(data: &str) {
 
     let builder =
         Builder::new(NODES[0], [(NODES[0], "one")]).unwrap().configure(|config| config.applied = Index(5));
-    assert_eq!(builder.start(image, 1, Time::ZERO).unwrap().status().delivered, Index(5));
+    assert_eq!(
+        builder.start(image, Seed::from_parts(1, 0), Time::ZERO).unwrap().status().delivered,
+        Index(5)
+    );
 }
 
 /// Node 3 is down, so only the stored membership says that it supports learners.

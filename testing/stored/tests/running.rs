@@ -108,7 +108,6 @@ pub(crate) fn start<M: Runs>(
                 .map(|(id, address)| (*id, *address))
                 .filter(|(id, _)| *id != node)
                 .collect(),
-            seed: 42,
             limits: Limits::default(),
         };
         let (sender, events) = mpsc::unbounded_channel();

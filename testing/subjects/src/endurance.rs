@@ -51,7 +51,7 @@ mod server;
 use core::{fmt::Debug, marker::PhantomData, time::Duration};
 
 use bytes::Bytes;
-use quorate_machine::{Durable, NodeId, Rng, Tag, Time};
+use quorate_machine::{Durable, NodeId, Rng, Seed, Tag, Time};
 use quorate_sim::{
     Bandwidth, Bounds, Endurance, Invariant, Marks, NodeSet, Plan, Step, Subject, View, generate,
 };
@@ -83,7 +83,7 @@ pub const JOINING: NodeId = NodeId(4);
 pub trait Log:
     Durable<Message: Clone + Debug, Record: Clone + Debug, Event: Clone + Debug, Error: Debug> + Clone
 {
-    fn start(settings: &Settings, image: Self::Image, seed: u64, now: Time) -> Result<Self, Self::Error>;
+    fn start(settings: &Settings, image: Self::Image, seed: Seed, now: Time) -> Result<Self, Self::Error>;
 
     fn proposal(payload: Bytes) -> Self::Command;
 

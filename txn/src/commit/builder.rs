@@ -1,4 +1,4 @@
-use quorate_machine::{Durable, Time};
+use quorate_machine::{Durable, Seed, Time};
 
 use super::{Commit, Config, Image, RecoverError};
 
@@ -46,7 +46,7 @@ impl Builder {
     /// # Errors
     /// If the configuration is invalid.
     pub fn start(self, image: Image, now: Time) -> Result<Commit, RecoverError> {
-        let mut node = Commit::recover(self.config, image, 0, now)?;
+        let mut node = Commit::recover(self.config, image, Seed::from_parts(0, 0), now)?;
         node.is_cooperative = self.is_cooperative;
         Ok(node)
     }

@@ -5,7 +5,9 @@ use alloc::vec::Vec;
 use core::hash::Hasher;
 
 use bytes::Bytes;
-use quorate_machine::{Durable, Effect, Input, InputOf, Machine, Outbox, OutboxOf, Rejected, Tag, Time};
+use quorate_machine::{
+    Durable, Effect, Input, InputOf, Machine, Outbox, OutboxOf, Rejected, Seed, Tag, Time,
+};
 
 use super::{
     config::{Config, ConfigError},
@@ -49,7 +51,7 @@ impl Durable for Sagas {
         Executor::absorb(image, record)
     }
 
-    fn recover(config: Config, image: Image, seed: u64, now: Time) -> Result<Self, RecoverError> {
+    fn recover(config: Config, image: Image, seed: Seed, now: Time) -> Result<Self, RecoverError> {
         // `Run` has no field for the index of a step, or for the results that a compensation takes.
         if let Some(plan) = config.plans.iter().find(|plan| plan.needs_executor()) {
             return Err(ConfigError::NeedsExecutor { plan: plan.name() }.into());

@@ -8,7 +8,7 @@ use core::{
 };
 
 use bytes::Bytes;
-use quorate_machine::{Clock, Durable, Input, InputOf, Machine, NodeId, OutboxOf, Ticket, Time};
+use quorate_machine::{Clock, Durable, Input, InputOf, Machine, NodeId, OutboxOf, Seed, Ticket, Time};
 use thiserror::Error;
 
 use super::message::{Command, Event, Message, State};
@@ -112,7 +112,7 @@ impl Durable for Site {
         }
     }
 
-    fn recover(config: Config, state: State, _: u64, now: Time) -> Result<Self, ConfigError> {
+    fn recover(config: Config, state: State, _: Seed, now: Time) -> Result<Self, ConfigError> {
         let is_duplicate = |(nth, id): (usize, &NodeId)| config.nodes[..nth].contains(id);
         if !config.nodes.contains(&config.id) || config.nodes.iter().enumerate().any(is_duplicate) {
             return Err(ConfigError::Nodes);

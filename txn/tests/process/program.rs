@@ -9,7 +9,7 @@ use std::{
 
 use quorate_sim::harness::Process;
 use quorate_txn::saga::executor::{
-    Command, Config, Durable, Effect, Event, Executor, NodeId, Plan, Run, Stepper, Time,
+    Command, Config, Durable, Effect, Event, Executor, NodeId, Plan, Run, Seed, Stepper, Time,
 };
 
 use crate::example::open_wal;
@@ -25,7 +25,9 @@ pub(crate) fn drive(
     let (mut wal, image) = open_wal(Path::new(path))?;
     let config = Config { attempts_max: 1, ..Config::new(NodeId(1), plans) };
     let now = Time::ZERO;
-    let mut node = Stepper::new(Executor::recover(config, image, 0, now).map_err(|error| error.to_string())?);
+    let mut node = Stepper::new(
+        Executor::recover(config, image, Seed::from_parts(0, 0), now).map_err(|error| error.to_string())?,
+    );
 
     let mut lines = stdin().lines();
     loop {

@@ -6,7 +6,7 @@ use std::{collections::BTreeMap, rc::Rc};
 use quorate_machine::{EffectOf, Input, InputOf, Machine, Outbox, OutboxOf, Rng};
 use quorate_sim::harness::pick;
 use quorate_txn::saga::executor::{
-    Command, Config, Durable, Effect, Event, Executor, Image, RecoverError, Run, Tag, Time,
+    Command, Config, Durable, Effect, Event, Executor, Image, RecoverError, Run, Seed, Tag, Time,
 };
 
 use super::{
@@ -73,7 +73,7 @@ impl Process {
             ..Config::new(NODE, workers.iter().map(|worker| worker.plan()).collect())
         };
 
-        let node = Executor::recover(config.clone(), image.clone(), rng.draw(), now)?;
+        let node = Executor::recover(config.clone(), image.clone(), Seed::from_parts(rng.draw(), 0), now)?;
         let model = Model::recover(config.clone(), designs, image, now);
         model.check_queries(&node);
         let unanswered = BTreeMap::new();

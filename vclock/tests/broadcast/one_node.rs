@@ -5,7 +5,9 @@
 
 use std::{collections::BTreeSet, time::Duration};
 
-use quorate_machine::{Durable, Effect, Input, InputOf, Machine, NodeId, OutboxOf, Rng, Tag, Ticket, Time};
+use quorate_machine::{
+    Durable, Effect, Input, InputOf, Machine, NodeId, OutboxOf, Rng, Seed, Tag, Ticket, Time,
+};
 use quorate_sim::{depth, harness::pick};
 use quorate_vclock::{
     VClock,
@@ -74,7 +76,8 @@ impl Search {
             seed,
             rng,
             now: Time::ZERO,
-            node: Broadcast::recover(config.clone(), Image::default(), 0, Time::ZERO).expect("it is valid"),
+            node: Broadcast::recover(config.clone(), Image::default(), Seed::from_parts(0, 0), Time::ZERO)
+                .expect("it is valid"),
             out: OutboxOf::<Broadcast>::new(),
             disk: Image::default(),
             unsynced: Vec::new(),
@@ -152,7 +155,8 @@ impl Search {
         self.cuts = vec![VClock::new()];
         self.out = OutboxOf::<Broadcast>::new();
         self.node =
-            Broadcast::recover(self.config.clone(), self.disk.clone(), 0, self.now).expect("it is valid");
+            Broadcast::recover(self.config.clone(), self.disk.clone(), Seed::from_parts(0, 0), self.now)
+                .expect("it is valid");
         self.model = Model::new(self.config.clone(), &self.disk, &self.history);
     }
 

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use quorate_machine::{Durable, NodeId, Rng, Time};
+use quorate_machine::{Durable, NodeId, Rng, Seed, Time};
 use quorate_sim::harness::pick;
 use quorate_vclock::{
     Dot, DotRange, VClock,
@@ -110,6 +110,6 @@ impl Peers {
         Broadcast::absorb(&mut image, Record::Entries(entries)).expect("the record is valid");
 
         let config = Config::new(PEERS[0], 1, FOUNDERS.to_vec());
-        Broadcast::recover(config, image, 0, Time::ZERO).expect("the image is valid")
+        Broadcast::recover(config, image, Seed::from_parts(0, 0), Time::ZERO).expect("the image is valid")
     }
 }

@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
-use quorate_machine::{Durable, Effect, Input, Machine, NodeId, OutboxOf, Tag, Time};
+use quorate_machine::{Durable, Effect, Input, Machine, NodeId, OutboxOf, Seed, Tag, Time};
 use quorate_sim::harness;
 use quorate_vclock::{
     Dot, DotRange, VClock,
@@ -48,7 +48,8 @@ impl Rig {
     }
 
     fn recovered(config: Config, image: Image) -> Self {
-        let node = Broadcast::recover(config, image.clone(), 0, Time::ZERO).expect("usable");
+        let node =
+            Broadcast::recover(config, image.clone(), Seed::from_parts(0, 0), Time::ZERO).expect("usable");
         let mut rig = Self {
             node,
             now: Time::ZERO,
@@ -118,7 +119,8 @@ impl Rig {
 
     /// Restarts the node from its disk, and does not wake it.
     fn restart(&mut self, config: Config) {
-        self.node = Broadcast::recover(config, self.image.clone(), 0, self.now).expect("usable");
+        self.node =
+            Broadcast::recover(config, self.image.clone(), Seed::from_parts(0, 0), self.now).expect("usable");
     }
 
     /// The command is returned unchanged with this reason, and nothing else happens.
@@ -396,9 +398,11 @@ fn foreign_and_contradictory_journals_are_rejected() {
     let pruned = Record::Pruned(VClock::from([(origin(ONE), 1)]));
     let rejected = Broadcast::absorb(&mut image, pruned);
     assert_eq!(rejected, Err(RecoverError::Record(RecordError::PrunedTooMuch)));
-    let recovered = Broadcast::recover(Config::new(ONE, 1, vec![]), image, 0, Time::ZERO);
+    let recovered =
+        Broadcast::recover(Config::new(ONE, 1, vec![]), image, Seed::from_parts(0, 0), Time::ZERO);
     assert_eq!(recovered.err(), Some(RecoverError::Foreign { found: TWO, expected: ONE }));
-    let unborn = Broadcast::recover(Config::new(ONE, 0, vec![]), Image::default(), 0, Time::ZERO);
+    let unborn =
+        Broadcast::recover(Config::new(ONE, 0, vec![]), Image::default(), Seed::from_parts(0, 0), Time::ZERO);
     assert_eq!(unborn.err(), Some(RecoverError::Config(ConfigError::Unborn)));
 }
 

@@ -1,6 +1,6 @@
 //! A majority is lost, and the operator starts a new cluster as the guide says. The faults continue in it.
 
-use quorate_machine::{Durable, NodeId, Time};
+use quorate_machine::{Durable, NodeId, Seed, Time};
 use quorate_paxos::log::{Image, Index, Log, LogId};
 
 use super::{Cluster, Network, Node};
@@ -22,7 +22,8 @@ impl Cluster<'_> {
         let config = self.shape.config(NodeId(1), &mut self.dice);
         let mut disk = Image::default();
         for record in config.bootstrap(last, state.clone()).expect("a valid start") {
-            let starts = Log::recover(config.clone(), disk.clone(), 0, Time::ZERO).is_ok();
+            let starts =
+                Log::recover(config.clone(), disk.clone(), Seed::from_parts(0, 0), Time::ZERO).is_ok();
             assert!(!starts || disk == Image::default(), "a node starts from an interrupted bootstrap");
             Log::absorb(&mut disk, record).expect("the records fit together");
         }

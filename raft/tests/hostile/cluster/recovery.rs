@@ -1,6 +1,6 @@
 //! The recovery from a lost majority, as the guide describes it: the best surviving WAL bootstraps a new cluster.
 
-use quorate_machine::{Durable as _, NodeId};
+use quorate_machine::{Durable as _, NodeId, Seed};
 use quorate_raft::{Image, Index, LogId, Term, node::RaftNode};
 
 use super::{super::node::State, Cluster, pick};
@@ -39,7 +39,11 @@ impl Cluster {
         }
 
         let last = LogId { term: last.term.max(Term(1)), index: last.index.max(Index(1)) };
-        let members = builder.start(disk.clone(), 0, self.now).expect("a node recovers").members().clone();
+        let members = builder
+            .start(disk.clone(), Seed::from_parts(0, 0), self.now)
+            .expect("a node recovers")
+            .members()
+            .clone();
         assert_eq!((members.at(), members.target()), (last.index, vec![FOUNDER]), "the first membership");
 
         self.spec.bootstrap(FOUNDER, last, &members);

@@ -12,7 +12,7 @@ use quorate_host::{
     FolderError,
     admission::{Environment, FolderId},
 };
-use quorate_machine::{Durable as _, NodeId, Rng, Time};
+use quorate_machine::{Durable as _, NodeId, Rng, Seed, Time};
 use quorate_raft::{Builder, Image, RaftNode, Record};
 
 /// The text files of a directory, with the clock and the randomness of its host.
@@ -105,7 +105,7 @@ impl Directory {
 
     /// The Raft node that would start from this directory.
     pub(super) fn recovered(&self) -> RaftNode {
-        self.builder().start(self.image.clone(), 0, Time::ZERO).unwrap()
+        self.builder().start(self.image.clone(), Seed::from_parts(0, 0), Time::ZERO).unwrap()
     }
 
     /// Whether its node may vote, or might if the directory still existed.

@@ -12,7 +12,9 @@ use quorate_host::{
     Standing,
     admission::{Admission, Settings},
 };
-use quorate_machine::{Effect, Input, InputOf, Machine as _, NodeId, Outbox, OutboxOf, Rng, Ticket, Time};
+use quorate_machine::{
+    Effect, Input, InputOf, Machine as _, NodeId, Outbox, OutboxOf, Rng, Seed, Ticket, Time,
+};
 use quorate_raft::{
     Entry, Image, Members, Record, Role,
     node::{Event, RaftNode},
@@ -142,7 +144,10 @@ impl World {
         };
 
         let admission = Admission::open(directory.files.clone(), &settings).unwrap();
-        let raft = directory.builder().start(directory.image.clone(), self.rng.draw(), self.now).unwrap();
+        let raft = directory
+            .builder()
+            .start(directory.image.clone(), Seed::from_parts(self.rng.draw(), 0), self.now)
+            .unwrap();
         let is_held = admission.rejoin.begin(directory.has_records, standing_of(&raft));
         self.note(&format!("{node} starts with directory {index}: {settings:?}"));
 
@@ -189,7 +194,8 @@ impl World {
         };
 
         let builder = self.directories[index].builder().rejoin(stamp);
-        process.raft = builder.start(Image::default(), self.rng.draw(), self.now).unwrap();
+        process.raft =
+            builder.start(Image::default(), Seed::from_parts(self.rng.draw(), 0), self.now).unwrap();
         self.directories[index].origin = Origin::Stamped(stamp);
         self.note(&format!("{node} takes the stamp {stamp}"));
         self.check_stamp(node);

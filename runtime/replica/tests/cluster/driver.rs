@@ -3,7 +3,7 @@
 
 use core::{hash::Hasher, ops::Deref};
 
-use quorate_machine::{Durable, InputOf, Machine, OutboxOf, Time};
+use quorate_machine::{Durable, InputOf, Machine, OutboxOf, Seed, Time};
 use quorate_raft::Image;
 
 use super::options::Options;
@@ -13,7 +13,7 @@ use super::options::Options;
 #[derive(Clone, Debug)]
 pub(crate) struct Driven<M>(M);
 
-pub(crate) type Recover<M> = Box<dyn FnOnce(Image, u64, Time) -> Result<M, <M as Durable>::Error>>;
+pub(crate) type Recover<M> = Box<dyn FnOnce(Image, Seed, Time) -> Result<M, <M as Durable>::Error>>;
 pub(crate) type Start<M> = (Options, Recover<M>);
 
 impl<M> Deref for Driven<M> {
@@ -52,7 +52,7 @@ impl<M: Durable<Image = Image>> Durable for Driven<M> {
         M::absorb(image, record)
     }
 
-    fn recover((options, recover): Start<M>, image: Image, seed: u64, now: Time) -> Result<Self, M::Error> {
+    fn recover((options, recover): Start<M>, image: Image, seed: Seed, now: Time) -> Result<Self, M::Error> {
         let mut machine = recover(image, seed, now)?;
         if options.expects_checkpoints {
             machine.expect_checkpoints();

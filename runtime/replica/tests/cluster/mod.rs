@@ -15,7 +15,7 @@ use core::{marker::PhantomData, ops::Range, time::Duration};
 use std::collections::BTreeMap;
 
 use quorate_consistency::spec;
-use quorate_machine::{Durable, NodeId, Rng, Tag, Time};
+use quorate_machine::{Durable, NodeId, Rng, Seed, Tag, Time};
 use quorate_quorum::Voters;
 use quorate_raft::{Image, Index, RaftNode, Record};
 use quorate_replica::{Change, Command, Config, Event, Replica, Request, Response, Seen, Sessions, replay};
@@ -193,9 +193,9 @@ impl<K: Kind> Subject for Cluster<K> {
         let is_checked = rng.below(2) == 0;
         let mut state = Counters::new(Counter::new(is_checked, padding));
 
-        let recover = move |image, seed, now| {
+        let recover = move |image, seed: Seed, now| {
             if options.keeps_state {
-                config.raft.applied = load_own_state(&mut state, &image, seed);
+                config.raft.applied = load_own_state(&mut state, &image, seed.number());
             }
 
             let mut node = K::recover((config, state), image, seed, now)?;

@@ -3,7 +3,9 @@
 use core::{fmt::Debug, hash::Hasher, mem};
 use std::collections::VecDeque;
 
-use quorate_machine::{Aside, Clock, Durable, Effect, Input, InputOf, Machine, OutboxOf, Rng, Tag, Time};
+use quorate_machine::{
+    Aside, Clock, Durable, Effect, Input, InputOf, Machine, OutboxOf, Rng, Seed, Tag, Time,
+};
 use quorate_raft::{Image, Record, Role};
 use quorate_replica::{
     RecoverError, Replicated,
@@ -140,8 +142,8 @@ impl<S: Replicated<Message: Clone + Debug>, W: Worker<S>> Durable for Slow<S, W>
         Inner::<S>::absorb(image, record)
     }
 
-    fn recover(config: W::Config, image: Image, seed: u64, now: Time) -> Result<Self, RecoverError> {
-        let (worker, config) = W::start(config, Rng::new(seed).fork(1));
+    fn recover(config: W::Config, image: Image, seed: Seed, now: Time) -> Result<Self, RecoverError> {
+        let (worker, config) = W::start(config, Rng::new(seed.number()).fork(1));
         Ok(Self {
             clock: Clock::starting(now),
             inner: Inner::recover(config, image, seed, now)?,

@@ -9,7 +9,7 @@ mod rescues;
 
 use core::time::Duration;
 
-use quorate_machine::{Durable as _, NodeId, Rng, Tag};
+use quorate_machine::{Durable as _, NodeId, Rng, Seed, Tag};
 use quorate_raft::{Image, Record, Role};
 use quorate_replica::{
     Change, Command, Config, Event,
@@ -114,8 +114,8 @@ impl Subject for Cluster {
         let options = Options::of(plan);
         let plan = plan.clone();
         let database = clients.database.clone();
-        let recover = move |image, seed, now| {
-            let mut rng = Rng::new(seed).fork(2);
+        let recover = move |image, seed: Seed, now| {
+            let mut rng = Rng::new(seed.number()).fork(2);
             let archive = database.disk.borrow().archive.clone();
             let state = cluster.settings(database, &plan, &mut rng);
             let mut applier = Applier::open(state, cluster.limits(id, &plan), &owner(id))?;

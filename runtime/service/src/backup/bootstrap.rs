@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, path::Path, sync::Arc};
 
 use quorate_host::begin_from;
 use quorate_journal::{Folder, Journal, Limits, ReadOnlyFolder, restore};
-use quorate_machine::{NodeId, Ticket, Time};
+use quorate_machine::{NodeId, Seed, Ticket, Time};
 use quorate_raft::{Builder, Index, LogId, RaftNode, Record, Term};
 use quorate_replica::snapshot_records;
 use quorate_wire::Postcard;
@@ -73,7 +73,7 @@ pub(crate) fn write_records(
     config: &Config,
     records: impl IntoIterator<Item = Record>,
 ) -> Result<(), BackupError> {
-    let recover = |image| Builder::from(config.replica.raft.clone()).start(image, 0, Time::ZERO);
+    let recover = |image| Builder::from(config.replica.raft.clone()).start(image, Seed::random(), Time::ZERO);
     let mut limits = Limits::default();
     limits.record_bytes_max = limits.record_bytes_max.max(config.host.record_bytes_max);
     let (_, mut journal, _) =

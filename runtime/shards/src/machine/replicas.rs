@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use quorate_machine::{Durable as _, NodeId, OutboxOf};
+use quorate_machine::{Durable as _, NodeId, OutboxOf, Seed};
 use quorate_raft::Builder;
 
 use super::{
@@ -91,7 +91,8 @@ impl Node {
     ) -> Result<(), RecoverError> {
         let config = self.view.config.raft(Member { node: self.id, generation }, &founders)?;
         let now = self.throttle.at(self.clock.latest());
-        let mut raft = Builder::from(config).start(log, self.rng.draw(), now)?;
+        let seed = Seed::from_parts(self.rng.draw(), self.started_unix_nanos);
+        let mut raft = Builder::from(config).start(log, seed, now)?;
         if self.expects_checkpoints {
             raft.expect_checkpoints();
         }

@@ -6,7 +6,7 @@ use std::{
     sync::Arc,
 };
 
-use quorate_host::{Durable as _, Folder, Identity, Postcard, Tag, Ticket, Time, begin_from};
+use quorate_host::{Durable as _, Folder, Identity, Postcard, Seed, Tag, Ticket, Time, begin_from};
 use quorate_journal::{Journal, restore};
 
 use super::{Config, Shards, StartError, decode_single_reply, random};
@@ -177,7 +177,7 @@ fn restore_data_directory<S: Part>(
     let identity = Identity { cluster: config.cluster.clone(), node: config.id };
     let folder = Arc::new(Folder::open_for(&config.data, identity, &founders)?);
     restore::check_begun(&folder)?;
-    let recover = |image| Node::recover(machine.clone(), image, 0, Time::ZERO);
+    let recover = |image| Node::recover(machine.clone(), image, Seed::random(), Time::ZERO);
     let limits = quorate_journal::Limits::default();
     let (_, mut journal, _) = Journal::open::<Node, Postcard>(Arc::clone(&folder), limits, recover, |_| {})?;
 

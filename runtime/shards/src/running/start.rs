@@ -14,7 +14,7 @@ use quorate_journal::restore;
 use quorate_machine::NodeId;
 use tokio::sync::{oneshot, watch};
 
-use super::{Callers, Config, random};
+use super::{Callers, Config};
 use crate::{
     BackupError, Broken,
     machine::{self, RecoverError},
@@ -107,8 +107,7 @@ pub(super) fn start(
 
     let slow_sync = machine.settings.election_timeout / 3;
     let identity = Identity { cluster, node: id };
-    let seed = random();
-    let config = quorate_host::Config { identity, data, peers: BTreeMap::new(), seed, limits };
+    let config = quorate_host::Config { identity, data, peers: BTreeMap::new(), limits };
     let (broken_sender, broken) = oneshot::channel();
     let host = Host::open_on(&network, config, listener, machine, Callers::new(id.0, roster, broken_sender))?;
     host.warn_of_syncs_above(slow_sync);

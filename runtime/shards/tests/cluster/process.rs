@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, fmt::Debug, hash::Hasher, io::Write as _, mem, ops::Range, time::Duration};
 
 use quorate_consistency::txn::ListOp;
-use quorate_machine::{Durable, Effect, Input, InputOf, Machine, NodeId, OutboxOf, Tag, Time};
+use quorate_machine::{Durable, Effect, Input, InputOf, Machine, NodeId, OutboxOf, Seed, Tag, Time};
 use quorate_shards::{
     Error, Status,
     machine::{Command, Config, Event, Image, Message, Node, Record, RecoverError, Reply},
@@ -155,7 +155,7 @@ impl Durable for Process {
         Node::absorb(image, record)
     }
 
-    fn recover(setup: Setup, image: Image, seed: u64, now: Time) -> Result<Self, RecoverError> {
+    fn recover(setup: Setup, image: Image, seed: Seed, now: Time) -> Result<Self, RecoverError> {
         let mut node = Node::recover(setup.config, image, seed, now)?;
         if setup.expects_checkpoints {
             node.expect_checkpoints();

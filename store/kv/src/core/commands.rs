@@ -129,13 +129,16 @@ mod tests {
     use quorate_quorum::Voters;
 
     use super::{Command, Core, Event, FreeSpace, Reply};
+    use quorate_machine::Seed;
 
     #[test]
     fn a_compaction_needs_disk_space() {
         let raft = quorate_raft::Config::new(NodeId(1), Voters::majority([NodeId(1)]).unwrap());
         let config = crate::core::Config::new(raft);
         let mut out = OutboxOf::<Core>::new();
-        let mut core = Core::recover(config, quorate_raft::Image::default(), 1, Time::ZERO).unwrap();
+        let mut core =
+            Core::recover(config, quorate_raft::Image::default(), Seed::from_parts(1, 0), Time::ZERO)
+                .unwrap();
         core.limit(FreeSpace::Little);
         core.on_command(Time::ZERO, Tag(1), Command::Compact, &mut out);
 

@@ -6,7 +6,7 @@ mod driver;
 pub(crate) use self::driver::Quorate as QuorateNode;
 
 pub(crate) mod api {
-    use quorate_raft::node::{Builder, Bytes, Image, NodeId, Time};
+    use quorate_raft::node::{Builder, Bytes, Image, NodeId, Seed, Time};
     pub(super) use quorate_raft::node::{Command, Event, Index, RaftNode as Log, Role};
 
     use super::driver::IDS;
@@ -16,7 +16,7 @@ pub(crate) mod api {
         let members = IDS.into_iter().zip(["a:7000", "b:7000", "c:7000"]);
         let builder = Builder::new(id, members).expect("three voters");
         let builder = builder.configure(|config| config.log_keep_entries = KEEP);
-        builder.start(Image::default(), seed, Time::ZERO).expect("a new node")
+        builder.start(Image::default(), Seed::from_parts(seed, 0), Time::ZERO).expect("a new node")
     }
 
     /// This log runs alone, so its commands and events need no wrapper.

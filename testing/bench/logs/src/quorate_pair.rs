@@ -10,7 +10,7 @@ mod api {
     use core::time::Duration;
 
     use quorate_gossip::{self as gossip, Gossip};
-    use quorate_machine::{NodeId, Pair, Time};
+    use quorate_machine::{NodeId, Pair, Seed, Time};
     use quorate_raft::node::RaftNode;
     pub(super) use quorate_raft::node::{Command, Event, Index, Role};
 
@@ -27,7 +27,7 @@ mod api {
             config.gossip_every = day;
             config.heal_every = day;
         });
-        let gossip = builder.start(seed, Time::ZERO).expect("valid settings");
+        let gossip = builder.start(Seed::from_parts(seed, 0), Time::ZERO).expect("valid settings");
         Pair::new(gossip, quorate_node::api::start(id, seed))
     }
 

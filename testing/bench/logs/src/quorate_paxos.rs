@@ -9,7 +9,7 @@ mod api {
     use bytes::Bytes;
     pub(super) use quorate_paxos::log::{Command, Event, Index, Log, Role};
     use quorate_paxos::{
-        Durable, NodeId, Time, Voters,
+        Durable, NodeId, Seed, Time, Voters,
         log::{Config, Image},
     };
 
@@ -19,7 +19,7 @@ mod api {
     pub(super) fn start(id: NodeId, seed: u64) -> Log {
         let voters = Voters::majority(IDS).expect("three voters");
         let config = Config { log_keep_entries: KEEP, ..Config::new(id, voters) };
-        Log::recover(config, Image::default(), seed, Time::ZERO).expect("a new node")
+        Log::recover(config, Image::default(), Seed::from_parts(seed, 0), Time::ZERO).expect("a new node")
     }
 
     /// This log runs alone, so its commands and events need no wrapper.

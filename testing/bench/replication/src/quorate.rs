@@ -4,7 +4,7 @@
 use std::{collections::VecDeque, hint::black_box};
 
 use bytes::Bytes;
-use quorate_machine::{Durable, Effect, NodeId, Stepper, Ticket, Time};
+use quorate_machine::{Durable, Effect, NodeId, Seed, Stepper, Ticket, Time};
 use quorate_replication::{
     Seen,
     store::{Command, Config, Copies, Event, Image, Message, Record, Store, Version},
@@ -39,7 +39,8 @@ impl Nodes {
         let ids = [1, 2, 3].map(NodeId);
         let node = |id| {
             let config = Config::new(id, ids);
-            let store = Store::recover(config, Image::default(), id.0, Time::ZERO).expect("it is valid");
+            let store = Store::recover(config, Image::default(), Seed::from_parts(id.0, 0), Time::ZERO)
+                .expect("it is valid");
             Stepper::new(store)
         };
         let keys = (0..keys).map(|key| (Bytes::copy_from_slice(&key.to_be_bytes()), Seen::default()));

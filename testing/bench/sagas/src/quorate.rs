@@ -4,7 +4,7 @@ use core::{future::ready, time::Duration};
 use std::collections::VecDeque;
 
 use bytes::Bytes;
-use quorate_machine::{Durable, Effect, NodeId, Stepper, Time};
+use quorate_machine::{Durable, Effect, NodeId, Seed, Stepper, Time};
 use quorate_txn::saga::{
     Config, Image, Report,
     executor::{Act, Command, Event, Executor, Job, Results, Run, Script},
@@ -45,7 +45,8 @@ pub(crate) struct Workload {
 pub(crate) async fn run<T: Value>(workload: &Workload, value: &T) -> Duration {
     let (script, last_step) = script(workload.format, workload.steps, value.clone());
     let config = Config { running_max: usize::MAX, ..Config::new(NodeId(1), vec![script.plan()]) };
-    let executor = Executor::recover(config, Image::default(), 1, Time::ZERO).expect("a good configuration");
+    let executor = Executor::recover(config, Image::default(), Seed::from_parts(1, 0), Time::ZERO)
+        .expect("a good configuration");
     let node = Stepper::new(executor);
     let mut driver = Driver { node, now: Time::ZERO, runs: VecDeque::new(), done: 0, last_results: None };
 

@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use bytes::Bytes;
-use quorate_machine::{Durable, Effect, Input, InputOf, NodeId, OutboxOf, Tag, Ticket, Time};
+use quorate_machine::{Durable, Effect, Input, InputOf, NodeId, OutboxOf, Seed, Tag, Ticket, Time};
 use serde::Serialize;
 
 const LATENCY: Duration = Duration::from_micros(250);
@@ -256,7 +256,7 @@ mod tests {
             Ok(())
         }
 
-        fn recover((): (), (): (), _: u64, now: Time) -> Result<Self, Infallible> {
+        fn recover((): (), (): (), _: Seed, now: Time) -> Result<Self, Infallible> {
             Ok(Self { now })
         }
 

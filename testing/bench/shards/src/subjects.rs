@@ -1,7 +1,7 @@
 //! The same state machine in many groups and in one.
 
 use bytes::Bytes;
-use quorate_machine::{Durable, NodeId, Time};
+use quorate_machine::{Durable, NodeId, Seed, Time};
 use quorate_replica::{self as replica, RaftConfig, Replica, Voters};
 use quorate_shards::{
     Layout, Part, SnapshotReader, SnapshotWriter, StateMachine, Unreadable,
@@ -42,7 +42,8 @@ impl Subject for Node {
     fn start(id: NodeId, nodes: &[NodeId], shards: u32) -> Self {
         let mut config = Config::new::<Sink>(id, nodes.iter().copied());
         config.settings.layout = Layout::Hash(shards);
-        Self::recover(config, Image::default(), id.0, Time::ZERO).expect("the configuration is valid")
+        Self::recover(config, Image::default(), Seed::from_parts(id.0, 0), Time::ZERO)
+            .expect("the configuration is valid")
     }
 
     fn write(key: u64, value: Bytes) -> Command {
@@ -64,7 +65,7 @@ impl Subject for Single {
     fn start(id: NodeId, nodes: &[NodeId], _: u32) -> Self {
         let voters = Voters::majority(nodes.iter().copied()).expect("there are nodes");
         let config = (replica::Config::new(RaftConfig::new(id, voters)), Sink);
-        Self::recover(config, <Self as Durable>::Image::default(), id.0, Time::ZERO)
+        Self::recover(config, <Self as Durable>::Image::default(), Seed::from_parts(id.0, 0), Time::ZERO)
             .expect("the configuration is valid")
     }
 

@@ -6,7 +6,7 @@ use std::{
 };
 
 use quorate_machine::{
-    Durable, Effect, Input, InputOf, Machine, NodeId, Outbox, OutboxOf, Tag, Ticket, Time,
+    Durable, Effect, Input, InputOf, Machine, NodeId, Outbox, OutboxOf, Seed, Tag, Ticket, Time,
 };
 
 use crate::sim::{
@@ -149,7 +149,7 @@ impl Durable for RegisterSet {
     fn recover(
         config: RegisterSetConfig,
         image: Vec<Version>,
-        seed: u64,
+        mut seed: Seed,
         now: Time,
     ) -> Result<Self, Self::Error> {
         let RegisterSetConfig { id, nodes, registers } = config;
@@ -158,7 +158,12 @@ impl Durable for RegisterSet {
             .map(|position| {
                 let members = members.clone();
                 let config = Config { id, writer: NodeId(1), members, resend_after: RESEND_AFTER };
-                Register::recover(config, image.get(position).copied().unwrap_or_default(), seed, now)
+                Register::recover(
+                    config,
+                    image.get(position).copied().unwrap_or_default(),
+                    seed.derive(),
+                    now,
+                )
             })
             .collect::<Result<_, _>>()?;
 

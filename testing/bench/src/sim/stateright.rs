@@ -7,7 +7,7 @@ use std::{
     hash::{Hash, Hasher},
 };
 
-use quorate_machine::{Durable, Effect, Input, InputOf, Machine, NodeId, Outbox, OutboxOf, Tag, Time};
+use quorate_machine::{Durable, Effect, Input, InputOf, Machine, NodeId, Outbox, OutboxOf, Seed, Tag, Time};
 use stateright::{
     Checker, Expectation, Model,
     actor::{Actor, ActorModel, Id, Network, Out},
@@ -107,7 +107,8 @@ impl Actor for Node {
         let Search { nodes, commands, wakes } = self.search;
         let members = (1..=u64::from(nodes)).map(NodeId).collect();
         let config = Config { id: self.id, writer: NodeId(1), members, resend_after: RESEND_AFTER };
-        let Ok::<_, Infallible>(register) = Register::recover(config, Version::default(), 0, Time::ZERO);
+        let Ok::<_, Infallible>(register) =
+            Register::recover(config, Version::default(), Seed::from_parts(0, 0), Time::ZERO);
         let state = State {
             register,
             out: Outbox::new(),

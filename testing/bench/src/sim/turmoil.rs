@@ -4,7 +4,7 @@
 use core::{cell::Cell, convert::Infallible, time::Duration};
 use std::{collections::VecDeque, io::ErrorKind, net::SocketAddr, rc::Rc};
 
-use quorate_machine::{Durable, Effect, Input, InputOf, Machine, NodeId, Outbox, OutboxOf, Tag, Time};
+use quorate_machine::{Durable, Effect, Input, InputOf, Machine, NodeId, Outbox, OutboxOf, Seed, Tag, Time};
 use tokio::time::{Instant, sleep_until};
 use turmoil::{Builder, net::UdpSocket};
 
@@ -76,7 +76,8 @@ impl Host {
         let peers =
             (1..=u64::from(workload.nodes)).map(|id| (turmoil::lookup(name(id)), PORT).into()).collect();
         let config = RegisterSetConfig { id, nodes: workload.nodes, registers: workload.registers };
-        let Ok::<_, Infallible>(machine) = RegisterSet::recover(config, Vec::new(), id.0, Time::ZERO);
+        let Ok::<_, Infallible>(machine) =
+            RegisterSet::recover(config, Vec::new(), Seed::from_parts(id.0, 0), Time::ZERO);
         let start = Instant::now();
         let mut host = Self {
             workload,

@@ -5,7 +5,7 @@ use std::{
     time::Duration,
 };
 
-use quorate_machine::{Effect, Input, InputOf, Machine, NodeId, Outbox, OutboxOf, Tag, Ticket, Time};
+use quorate_machine::{Effect, Input, InputOf, Machine, NodeId, Outbox, OutboxOf, Seed, Tag, Ticket, Time};
 
 use crate::meter::{Kind, Meter};
 
@@ -260,6 +260,6 @@ pub(crate) fn position(id: NodeId) -> usize {
 }
 
 /// The seed of a node.
-pub(crate) const fn seed(id: NodeId) -> u64 {
-    id.0 + 1
+pub(crate) const fn seed(id: NodeId) -> Seed {
+    Seed::from_parts(id.0 + 1, 0)
 }

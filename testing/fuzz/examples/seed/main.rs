@@ -28,7 +28,9 @@ use quorate_kv::{
     Batch,
     command::{self, Request},
 };
-use quorate_machine::{Durable as _, Effect, Input, InputOf, Machine as _, NodeId, OutboxOf, Rng, Tag, Time};
+use quorate_machine::{
+    Durable as _, Effect, Input, InputOf, Machine as _, NodeId, OutboxOf, Rng, Seed, Tag, Time,
+};
 use quorate_raft::{Command, Event, Image, Index, RaftNode, Record};
 use quorate_sim::{Bounds, generate};
 use quorate_vclock::{
@@ -381,7 +383,12 @@ fn run_raft_cluster(seed: u64) -> RaftRun {
     let start = Time::from_nanos(1 << 50);
     for id in ids.iter().copied() {
         let node_seed = 7 + (id.0 + seed) % 7;
-        let raft = RaftNode::recover(raft::config(choice, id).into(), Image::default(), node_seed, start);
+        let raft = RaftNode::recover(
+            raft::config(choice, id).into(),
+            Image::default(),
+            Seed::from_parts(node_seed, 0),
+            start,
+        );
         nodes.insert(id, (raft.expect("a new node"), OutboxOf::<RaftNode>::new()));
     }
 

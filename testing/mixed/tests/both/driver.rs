@@ -6,7 +6,7 @@ use std::{any::type_name, fmt::Debug};
 use quorate_machine::{Input, InputOf, NodeId, OutboxOf, Tag, Time};
 use serde::{Serialize, de::DeserializeOwned};
 
-use super::machine;
+use super::{Seed, machine};
 use crate::node::{Node, Packet, Process, Report, Request, Start, Status, Version};
 
 /// What differs between the protocols.
@@ -17,7 +17,7 @@ pub trait Adapter:
         Error: Debug,
     > + 'static
 {
-    fn start(start: &Start, image: Self::Image, seed: u64, now: machine::Time) -> Self;
+    fn start(start: &Start, image: Self::Image, seed: Seed, now: machine::Time) -> Self;
 
     /// Returns the command for a request, or `None` if the request was submitted in another way or was dropped.
     fn command(&mut self, now: machine::Time, tag: machine::Tag, request: Request) -> Option<Self::Command>;
@@ -39,7 +39,7 @@ struct Driver<M: Adapter> {
     snapshot_due: Option<u64>,
 }
 
-pub fn start<M: Adapter>(start: &Start, wal: &[Vec<u8>], seed: u64, now: Time) -> Box<dyn Process> {
+pub fn start<M: Adapter>(start: &Start, wal: &[Vec<u8>], seed: Seed, now: Time) -> Box<dyn Process> {
     let mut image = M::Image::default();
     for record in wal {
         M::absorb(&mut image, decode(record)).expect("the WAL must replay");

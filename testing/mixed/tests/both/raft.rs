@@ -3,6 +3,7 @@
 use quorate_machine as lab;
 
 use super::{
+    Seed,
     driver::Adapter,
     raft_node::{Builder, Change, Command, Config, Event, Image, Index, NodeId, RaftNode, Role, Tag, Time},
 };
@@ -12,7 +13,7 @@ use crate::{
 };
 
 impl Adapter for RaftNode {
-    fn start(start: &Start, image: Image, seed: u64, now: Time) -> Self {
+    fn start(start: &Start, image: Image, seed: Seed, now: Time) -> Self {
         let members = (1..=start.settings.initial_members).map(|id| (NodeId(id), address(id)));
         let mut builder = Builder::new(NodeId(start.id.0), members)
             .unwrap()

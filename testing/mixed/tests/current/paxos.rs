@@ -2,7 +2,7 @@
 
 use quorate_machine as lab;
 use quorate_paxos::{
-    Durable, NodeId, Tag, Time, Voters,
+    Durable, NodeId, Seed, Tag, Time, Voters,
     log::{Command, Config, Event, Image, Index, Log, Message, Role},
 };
 
@@ -14,7 +14,7 @@ use crate::{
 };
 
 impl Adapter for Log {
-    fn start(start: &Start, image: Image, seed: u64, now: Time) -> Self {
+    fn start(start: &Start, image: Image, seed: Seed, now: Time) -> Self {
         let settings = &start.settings;
         let voters = Voters::majority((1..=settings.initial_members).map(NodeId)).unwrap();
 

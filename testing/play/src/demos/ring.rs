@@ -9,7 +9,7 @@ use std::{
 };
 
 use quorate_hashring::{Hashing, Place as _, Ring};
-use quorate_machine::{Durable, Input, InputOf, Machine, NodeId, OutboxOf, Tag, Time};
+use quorate_machine::{Durable, Input, InputOf, Machine, NodeId, OutboxOf, Seed, Tag, Time};
 
 use crate::{
     demo::{Context, Demo, join_names},
@@ -188,7 +188,7 @@ impl Durable for Cache {
         Ok(())
     }
 
-    fn recover((id, nodes): Self::Config, (): (), _: u64, _: Time) -> Result<Self, Infallible> {
+    fn recover((id, nodes): Self::Config, (): (), _: Seed, _: Time) -> Result<Self, Infallible> {
         let ring = build_ring(&nodes);
         let others = nodes.into_iter().filter(|other| *other != id).collect();
         Ok(Self {

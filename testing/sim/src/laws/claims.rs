@@ -4,7 +4,7 @@
 use core::fmt::Debug;
 
 use quickcheck::{Arbitrary as _, Gen};
-use quorate_machine::{Durable as _, Effect, Input, Machine as _, NodeId, Time};
+use quorate_machine::{Durable as _, Effect, Input, Machine as _, NodeId, Seed, Time};
 
 use crate::{
     laws::{
@@ -27,7 +27,7 @@ pub fn refuses_bad_configs<S: Scripted>(subject: &S, g: &mut Gen) -> Result<Find
     let configs = subject.bad_configs(NodeId(1));
     let claimed = !configs.is_empty();
     for (index, config) in configs.into_iter().enumerate() {
-        if S::Machine::recover(config, ImageOf::<S>::default(), 0, harness.now).is_ok() {
+        if S::Machine::recover(config, ImageOf::<S>::default(), Seed::from_parts(0, 0), harness.now).is_ok() {
             return Err(format!("bad configuration {index} is accepted"));
         }
     }
@@ -60,8 +60,9 @@ fn test_random_config<S: Scripted>(subject: &S, g: &mut Gen) -> Result<bool, Str
     let config_seed = u64::arbitrary(g);
     let config = || subject.some_config(&mut Gen::from_size_and_seed(size, config_seed), id, &plan);
     let mut image = ImageOf::<S>::default();
-    let accepted =
-        config().is_some_and(|config| S::Machine::recover(config, image.clone(), seed, now).is_ok());
+    let accepted = config().is_some_and(|config| {
+        S::Machine::recover(config, image.clone(), Seed::from_parts(seed, 0), now).is_ok()
+    });
     if !accepted {
         return Ok(false);
     }

@@ -1,5 +1,5 @@
 use bytes::Bytes;
-use quorate_machine::{Durable, Effect, Input, InputOf, NodeId, Time};
+use quorate_machine::{Durable, Effect, Input, InputOf, NodeId, Seed, Time};
 use quorate_paxos::log::{
     Command, Config, Event, Image, Index, Log as Paxos, Message, Record, RecoverError, Role,
 };
@@ -15,7 +15,7 @@ use crate::paxos::log::{spec::Refinement, voters_in};
 impl Log for Paxos {
     shared_methods!();
 
-    fn start(settings: &Settings, image: Image, seed: u64, now: Time) -> Result<Self, RecoverError> {
+    fn start(settings: &Settings, image: Image, seed: Seed, now: Time) -> Result<Self, RecoverError> {
         let voters = Voters::majority(settings.voters.iter().copied()).expect("distinct ids");
         let config = Config {
             joins: settings.id == JOINING,

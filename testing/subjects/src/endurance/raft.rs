@@ -1,5 +1,5 @@
 use bytes::Bytes;
-use quorate_machine::{NodeId, Time};
+use quorate_machine::{NodeId, Seed, Time};
 use quorate_quorum::Voters;
 use quorate_raft::{
     Builder, Change, Command, Config, Event, Image, Index, Message, RaftNode, Record, RecoverError, Role,
@@ -19,7 +19,7 @@ const fn uses_leases(settings: &Settings) -> bool {
 impl Log for RaftNode {
     shared_methods!();
 
-    fn start(settings: &Settings, image: Image, seed: u64, now: Time) -> Result<Self, RecoverError> {
+    fn start(settings: &Settings, image: Image, seed: Seed, now: Time) -> Result<Self, RecoverError> {
         let voters = Voters::majority(settings.voters.iter().copied()).expect("distinct ids");
         let config = Config {
             log_bytes_max: LOG_BYTES_MAX,

@@ -3,7 +3,7 @@
 use core::hash::{Hash, Hasher};
 
 use bytes::{Buf, Bytes};
-use quorate_machine::{Durable, Effect, Input, InputOf, Machine, OutboxOf, Tag, Time};
+use quorate_machine::{Durable, Effect, Input, InputOf, Machine, OutboxOf, Seed, Tag, Time};
 
 use super::{CHUNK_BYTES, Log, Meaning, Settings};
 use crate::observe::extend_hash;
@@ -124,7 +124,7 @@ impl<L: Log> Durable for Server<L> {
         L::absorb(image, record)
     }
 
-    fn recover(settings: Settings, image: L::Image, seed: u64, now: Time) -> Result<Self, L::Error> {
+    fn recover(settings: Settings, image: L::Image, seed: Seed, now: Time) -> Result<Self, L::Error> {
         let mut log = L::start(&settings, image, seed, now)?;
         if settings.has_checkpoints {
             log.expect_checkpoints();

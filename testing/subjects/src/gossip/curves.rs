@@ -3,7 +3,7 @@
 use core::time::Duration;
 
 use quorate_gossip::{Body, Claim, Command, Config, Event, Gossip, Message, Status, Why};
-use quorate_machine::{Chance, Durable, Input, Machine, NodeId, OutboxOf, Tag, Time};
+use quorate_machine::{Chance, Durable, Input, Machine, NodeId, OutboxOf, Seed, Tag, Time};
 use quorate_sim::{Around, Crowd};
 
 /// Measurements of one group with the default settings.
@@ -79,7 +79,8 @@ pub fn measure(nodes: u32, loss: u32, seed: u64) -> Measured {
 fn group(nodes: u32, seed: u64) -> Vec<Gossip> {
     let members = (1..=u64::from(nodes)).map(|id| {
         let config = Config::new(NodeId(id), "10.0.0.1:7000");
-        Gossip::recover(config, (), (seed << 32) | id, Time::ZERO).expect("a good configuration")
+        Gossip::recover(config, (), Seed::from_parts((seed << 32) | id, 0), Time::ZERO)
+            .expect("a good configuration")
     });
     let mut members: Vec<_> = members.collect();
     let claims: Vec<_> = members.iter().map(claim).collect();

@@ -1,7 +1,7 @@
 //! Membership changes (§6; thesis §4). In joint consensus, a quorum is a majority of the old voters and a
 //! majority of the new ones.
 
-use quorate_machine::{NodeId, Time};
+use quorate_machine::{NodeId, Seed, Time};
 use quorate_raft::{Builder, Config, Image, Index, LogId, Members, Snapshot};
 
 use super::{Checked, Node, Spec, Step, rule};
@@ -74,6 +74,6 @@ impl Spec {
         let snapshot = Some(snapshot.clone());
         let image = Image { term: base.term, base, committed: base.index, snapshot, ..Image::default() };
         let config = Config::new(node, self.initial_voters.clone());
-        Some(Builder::from(config).start(image, 0, Time::ZERO).ok()?.members().clone())
+        Some(Builder::from(config).start(image, Seed::from_parts(0, 0), Time::ZERO).ok()?.members().clone())
     }
 }

@@ -5,7 +5,7 @@ use core::{convert::Infallible, hash::Hash as _, time::Duration};
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_consistency::spec::Access;
-use quorate_machine::{Clock, Durable, Input, InputOf, Machine, NodeId, OutboxOf, Tag, Time};
+use quorate_machine::{Clock, Durable, Input, InputOf, Machine, NodeId, OutboxOf, Seed, Tag, Time};
 
 /// A replication scheme.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -201,7 +201,7 @@ impl Durable for Replica {
         Ok(())
     }
 
-    fn recover(config: Config, (): (), _: u64, now: Time) -> Result<Self, Infallible> {
+    fn recover(config: Config, (): (), _: Seed, now: Time) -> Result<Self, Infallible> {
         Ok(Self {
             config,
             clock: Clock::starting(now),

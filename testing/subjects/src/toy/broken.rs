@@ -10,7 +10,7 @@ use core::{
     sync::atomic::{AtomicU64, Ordering},
     time::Duration,
 };
-use quorate_machine::{Durable, Effect, EffectOf, Input, InputOf, Machine, NodeId, OutboxOf, Time};
+use quorate_machine::{Durable, Effect, EffectOf, Input, InputOf, Machine, NodeId, OutboxOf, Seed, Time};
 
 use super::register::{Config, Event, Message, Register, Version};
 
@@ -273,7 +273,7 @@ impl Durable for Node {
         Ok(())
     }
 
-    fn recover((config, bug): Self::Config, image: Version, seed: u64, now: Time) -> Result<Self, Error> {
+    fn recover((config, bug): Self::Config, image: Version, seed: Seed, now: Time) -> Result<Self, Error> {
         if !config.members.contains(&config.id) && bug != Some(Bug::AcceptsAnything) {
             return Err(Error::NotAMember);
         }
@@ -288,6 +288,7 @@ impl Durable for Node {
         let id = config.id;
         let writer = config.writer;
         let members = config.members.clone();
+        let number = seed.number();
         let Ok(inner) = Register::recover(config, image, seed, now);
 
         Ok(Self {
@@ -297,7 +298,7 @@ impl Durable for Node {
             writer,
             members,
             heard: 0,
-            seed,
+            seed: number,
             hoard: Vec::new(),
             shared: std::sync::Arc::default(),
         })

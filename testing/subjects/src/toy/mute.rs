@@ -3,7 +3,7 @@
 use core::{convert::Infallible, fmt, hash::Hasher};
 
 use quickcheck::Gen;
-use quorate_machine::{Durable, InputOf, Machine, NodeId, OutboxOf, Rng, Tag, Time};
+use quorate_machine::{Durable, InputOf, Machine, NodeId, OutboxOf, Rng, Seed, Tag, Time};
 use quorate_sim::{Plan, Subject, laws::Scripted};
 
 /// The subject, with the text of its messages.
@@ -50,7 +50,7 @@ impl Durable for Idle {
         Ok(())
     }
 
-    fn recover((): (), (): (), _: u64, _: Time) -> Result<Self, Infallible> {
+    fn recover((): (), (): (), _: Seed, _: Time) -> Result<Self, Infallible> {
         Ok(Self)
     }
 

@@ -8,7 +8,7 @@ use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
-use quorate_machine::{Effect, NodeId, Rng, Tag, Time};
+use quorate_machine::{Effect, NodeId, Rng, Seed, Tag, Time};
 use quorate_sim::{
     Bounds, Fault, Invariant, Marks, NodeSet, Plan, Portrait, Step, StepKind, Subject, Trigger, View,
     generate,
@@ -67,11 +67,12 @@ impl Subject for Transfers {
         plan: &Plan,
         config: Config,
         image: Image,
-        seed: u64,
+        seed: Seed,
         now: Time,
     ) -> Result<Commit, RecoverError> {
-        let is_cooperative = plan.seed % 3 > 0 || Rng::new(seed).below(3) == 0;
-        let config = Config { forget_at_once: has_careless_callers(plan) && seed % 2 == 0, ..config };
+        let is_cooperative = plan.seed % 3 > 0 || Rng::new(seed.number()).below(3) == 0;
+        let config =
+            Config { forget_at_once: has_careless_callers(plan) && seed.number() % 2 == 0, ..config };
         Builder::new(config).cooperative_termination(is_cooperative).start(image, now)
     }
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use quorate_machine::{Durable, Effect, NodeId, Time};
+use quorate_machine::{Durable, Effect, NodeId, Seed, Time};
 use quorate_replication::{
     Clock,
     store::{Changes, Config, Image, Message, Record, Store},
@@ -57,7 +57,8 @@ impl Disk {
         let id = node.id();
         let image = node.image();
         let config = Config::new(id, view.nodes().iter().map(Node::id));
-        let node = Store::recover(config, image.clone(), 0, Time::ZERO).map_err(|error| error.to_string())?;
+        let node = Store::recover(config, image.clone(), Seed::from_parts(0, 0), Time::ZERO)
+            .map_err(|error| error.to_string())?;
 
         // A checkpoint has the node's state as changes from the node itself.
         let mut seen = Clock::default();

@@ -4,7 +4,7 @@ use std::{collections::VecDeque, hash::Hasher, time::Duration};
 
 use bytes::Bytes;
 use protobuf::Message as _;
-use quorate_machine::{Durable, Input, InputOf, Lab, Machine, NodeId, OutboxOf, Rng, Ticket, Time};
+use quorate_machine::{Durable, Input, InputOf, Lab, Machine, NodeId, OutboxOf, Rng, Seed, Ticket, Time};
 use quorate_sim::overload::IDS;
 use raft::{
     Config, RawNode, StateRole,
@@ -212,11 +212,11 @@ impl Durable for RaftRs {
         Ok(())
     }
 
-    fn recover(config: Config, image: Stored, seed: u64, now: Time) -> raft::Result<Self> {
+    fn recover(config: Config, image: Stored, seed: Seed, now: Time) -> raft::Result<Self> {
         let storage = MemStorage::new_with_conf_state((IDS.map(number_of), []));
         store(&storage, &image);
 
-        let mut rng = Rng::new(seed).fork(config.id);
+        let mut rng = Rng::new(seed.number()).fork(config.id);
         Ok(Self {
             node: RawNode::new(&config, storage, &slog::Logger::root(slog::Discard, slog::o!()))?,
             syncing: VecDeque::new(),

@@ -8,8 +8,8 @@ use bytes::Bytes;
 use quorate_machine::Stepper;
 use quorate_raft::Image;
 use quorate_replica::{
-    Command, Config, Durable as _, Effect, Event, Machine, NodeId, RaftConfig, Replica, Role, SnapshotReader,
-    SnapshotWriter, StateMachine, Tag, Ticket, Time, Unreadable, Voters,
+    Command, Config, Durable as _, Effect, Event, Machine, NodeId, RaftConfig, Replica, Role, Seed,
+    SnapshotReader, SnapshotWriter, StateMachine, Tag, Ticket, Time, Unreadable, Voters,
 };
 use tokio::{
     sync::{mpsc, oneshot},
@@ -135,7 +135,8 @@ impl Driver {
         // Each node lowers its snapshot threshold by a quarter on average.
         let snapshot_log_bytes_min = WRITES_PER_SNAPSHOT * (ENTRY_BYTES + u64::from(command_bytes)) * 4 / 3;
         let config = Config { snapshot_log_bytes_min, ..Config::new(raft) };
-        let node = Node::recover((config, Counter(0)), Image::default(), id.0 + 1, Time::ZERO)?;
+        let node =
+            Node::recover((config, Counter(0)), Image::default(), Seed::from_parts(id.0 + 1, 0), Time::ZERO)?;
         Ok(Self { id, node: Stepper::new(node), network, clients: VecDeque::new() })
     }
 
