@@ -6,7 +6,9 @@ use quorate_machine::{NodeId, Seed, Time};
 use quorate_quorum::Voters;
 
 use crate::{
-    Chunk, Config, Image, Index, LogId, Members, MembersError, RaftNode, Record, RecoverError, Term,
+    Chunk, Config, Identity, Image, Index, LogId, Members, MembersError, RaftNode, Record, RecoverError,
+    Term,
+    shared::identity::{Stage, WalId},
     snapshot::split,
 };
 
@@ -30,17 +32,16 @@ use crate::{
 pub struct Builder {
     config: Config,
     initial: BTreeMap<NodeId, Bytes>,
-    rejoin_stamp: Option<u64>,
+    inherited: Option<Identity>,
 }
 
 impl Builder {
-    /// The settings of node `id`, in a cluster that was bootstrapped with these `initial` members and
+    /// The settings of node `id`, in a cluster with these `initial` members and
     /// addresses. Raft only stores the addresses, so they can have any form.
     ///
-    /// **The nodes that bootstrap the cluster must all list exactly those nodes.** A node that joins later may
-    /// list any other nodes, such as only the leader, and waits until a member
-    /// [adds](crate::Command::ChangeMembership) it. **It must never list itself**, or it could bootstrap a second
-    /// cluster. Once the log has the membership, that overrides the list.
+    /// A [new cluster](crate::Command::NewCluster) starts only if its initial members all have the same list. A node
+    /// that joins later may list any nodes, such as only the leader, and waits until a member
+    /// [adds](crate::Command::ChangeMembership) it. Once the WAL has the membership, that overrides the list.
     ///
     /// ```
     /// use quorate_raft::node::{Builder, NodeId};
@@ -104,7 +105,7 @@ impl Builder {
     /// their size.
     ///
     /// The largest proposal is 192 bytes smaller. So is the largest encoded membership, which takes 24 bytes,
-    /// plus 10 and the address for each member. Snapshots are split to fit.
+    /// plus 18 and the address for each member. Snapshots are split to fit.
     ///
     /// ```
     /// # use quorate_raft::node::{Builder, NodeId};
@@ -138,32 +139,31 @@ impl Builder {
         self
     }
 
-    /// Lets a node that has lost its WAL [return under its old id](crate::guide#rejoining-after-a-lost-disk),
-    /// with an empty application state. It has no effect unless the image is empty. So set it at every start,
-    /// except on the initial members when they bootstrap the cluster.
+    /// For a group that an entry of the group `parent` creates, in a [`Fleet`](quorate_machine::Fleet) whose groups share
+    /// one write-ahead log (WAL). The new group needs no [`Command::NewCluster`](crate::Command::NewCluster), and starts
+    /// while a minority of its members is down. It has no effect on a group that has run on this node.
     ///
-    /// The node waits until the others have committed a new entry without it, and then catches up.
-    /// [`RaftNode::is_rejoining`] is true until then. It waits forever if half of the voters or more have lost their
-    /// WAL, so a cluster needs at least three.
+    /// `members` must be the parent's membership as of that entry, so that all nodes name the same WALs. A node that has got
+    /// another WAL since is no member of the new group, until you remove it there and add it again. Never delete a group's
+    /// records while this node is a member of it.
     ///
-    /// **The process with the lost WAL and [its messages](quorate_machine::driving#checklist) must be gone, and
-    /// that WAL must never be used again. The `stamp` must differ from this node's earlier ones**, which the node
-    /// cannot check: pass the Unix time in nanoseconds, or a random number. Its two highest bits are ignored.
-    ///
-    /// ```
-    /// use quorate_raft::node::{Builder, Image, NodeId, Time};
-    ///
-    /// let members = [(NodeId(1), "a:7000"), (NodeId(2), "b:7000"), (NodeId(3), "c:7000")];
-    /// let stamp = u64::try_from(std::time::UNIX_EPOCH.elapsed()?.as_nanos())?;
-    /// let node = Builder::new(NodeId(2), members)?.rejoin(stamp).start(Image::default(), 7, Time::ZERO)?;
-    /// assert!(node.is_rejoining());
-    /// # Ok::<(), Box<dyn std::error::Error>>(())
-    /// ```
-    #[must_use]
-    #[doc(alias("lost_disk", "amnesia", "allow_log_reversion"))]
-    pub const fn rejoin(mut self, stamp: u64) -> Self {
-        self.rejoin_stamp = Some(stamp);
-        self
+    /// # Errors
+    /// If this node is one of the initial members, and `members` names no WAL for one of them.
+    pub fn within(mut self, parent: &Identity, members: &Members) -> Result<Self, MembersError> {
+        let mut initial = Vec::new();
+        if self.config.voters.contains(self.config.id) {
+            for &node in self.config.voters.ids() {
+                initial.push(members.peer(node).ok_or(MembersError::Unnamed { node })?);
+            }
+        }
+
+        // A group of WALs without ids needs no record of that.
+        if initial.iter().chain([&parent.own]).all(|member| member.wal == WalId::ZERO) {
+            initial.clear();
+        }
+        self.inherited =
+            Some(Identity { own: parent.own, stage: Stage::Admitted, cluster: parent.cluster, initial });
+        Ok(self)
     }
 
     /// Edits any other setting. Later calls override earlier ones.
@@ -187,11 +187,10 @@ impl Builder {
     }
 
     /// Starts the node from the `image` of its write-ahead log (WAL): fold all its records with
-    /// [`RaftNode::absorb`](crate::Durable::absorb). Only a node that has never run may start from an empty
-    /// image, unless [`rejoin`](Self::rejoin) is set.
+    /// [`RaftNode::absorb`](crate::Durable::absorb). With an empty image, the node [waits](RaftNode::waiting) until it
+    /// has created a [new cluster](crate::Command::NewCluster) with the other initial members, or a member has added it.
     ///
-    /// The `seed` randomizes election timeouts, together with the node's id and the number of its starts. So
-    /// it may be the same on all nodes and at each start. The node does nothing until it is polled.
+    /// The `seed` gives an empty WAL its id, and randomizes election timeouts. The node does nothing until it is polled.
     ///
     /// ```
     /// use quorate_raft::node::{Builder, Durable, Image, NodeId, RaftNode, Record, Stepper, Term, Time};
@@ -209,12 +208,9 @@ impl Builder {
     ///
     /// # Errors
     /// If the settings contradict each other or the image.
-    pub fn start(self, mut image: Image, seed: Seed, now: Time) -> Result<RaftNode, RecoverError> {
-        if let Some(stamp) = self.rejoin_stamp {
-            image.rejoin_if_empty(stamp);
-        }
-
-        let mut raft = RaftNode::from_image(self.config, self.initial, image, seed, now)?;
+    #[expect(clippy::needless_pass_by_value, reason = "a seed must not be used again")]
+    pub fn start(self, image: Image, seed: Seed, now: Time) -> Result<RaftNode, RecoverError> {
+        let mut raft = RaftNode::from_image(self.config, self.initial, self.inherited, image, &seed, now)?;
         raft.campaign_if_sole_voter(now);
         Ok(raft)
     }
@@ -224,15 +220,20 @@ impl Builder {
     /// then add the others. It migrates existing data, or [continues after a lost
     /// majority](crate::guide::advanced_topics#starting-from-existing-state).
     ///
-    /// The log continues after `last`, or after index 1 of term 1 if that is later. If the state does not
+    /// The `seed` gives the WAL and the cluster new ids, so nodes of the earlier cluster stay out. The log continues after `last`, or after index 1 of term 1 if that is later. If the state does not
     /// come from a log, pass [`LogId::ZERO`]. A node does not start from only some of the records.
     ///
     /// # Errors
-    /// If the settings are invalid, or this node is not the only initial member. Other initial members would
-    /// start empty, and could elect one of themselves and overwrite the state. If `last` is so high that the
+    /// If the settings are invalid, or this node is not the only initial member. If `last` is so high that the
     /// log could not continue.
     #[doc(alias("force_new_cluster", "unsafe_recovery", "RecoverCluster"))]
-    pub fn bootstrap(&self, last: LogId, state: impl Into<Bytes>) -> Result<Vec<Record>, RecoverError> {
+    #[expect(clippy::needless_pass_by_value, reason = "a seed must not be used again")]
+    pub fn bootstrap(
+        &self,
+        last: LogId,
+        state: impl Into<Bytes>,
+        seed: Seed,
+    ) -> Result<Vec<Record>, RecoverError> {
         let Config { id, voters, snapshot_part_bytes_max, .. } = &self.config;
         if voters.ids() != [*id] {
             return Err(RecoverError::NotSoleMember { id: *id });
@@ -243,7 +244,8 @@ impl Builder {
         }
 
         let last = LogId { term: last.term.max(Term(1)), index: last.index.max(Index(1)) };
-        let members = Members::initial(voters.clone(), &self.initial);
+        let identity = Identity::sole_member(*id, &seed);
+        let members = Members::initial(voters.clone(), &self.initial).name(identity.own);
         let mut chunks = split(&state.into(), *snapshot_part_bytes_max);
         chunks.push(members.at_index(last.index).encode());
 
@@ -253,6 +255,7 @@ impl Builder {
             records.push(Record::Part { last, part, bytes: Chunk(bytes) });
         }
         records.push(Record::Snapshot { last, parts, base: last, keep: false });
+        records.push(Record::Identity(identity));
         // The term comes last, because recovery rejects the other records without it.
         records.push(Record::Vote { term: last.term, vote: None });
         Ok(records)
@@ -262,6 +265,6 @@ impl Builder {
 /// For a configuration that was read from a file. Its `voters` are the initial members, without addresses.
 impl From<Config> for Builder {
     fn from(config: Config) -> Self {
-        Self { config, initial: BTreeMap::new(), rejoin_stamp: None }
+        Self { config, initial: BTreeMap::new(), inherited: None }
     }
 }

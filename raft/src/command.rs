@@ -16,6 +16,7 @@ use crate::{Event, Refusal};
 /// # let members = [1, 2, 3].map(|id| (NodeId(id), ""));
 /// # let mut lab: Lab<RaftNode> = Lab::new();
 /// # for (id, _) in members { lab.start(id, Builder::new(id, members)?)?; }
+/// # lab.submit(NodeId(1), Command::NewCluster);
 ///
 /// let write = lab.submit(NodeId(2), Command::Propose("x = 1".into()));
 /// lab.run(Duration::from_secs(1));
@@ -27,6 +28,14 @@ use crate::{Event, Refusal};
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum Command {
+    /// Creates a new cluster. Submit it **once, to one initial member, when an operator asks for it**, and not at each
+    /// start: if all initial members had wrong paths, it would begin a second cluster without the data.
+    ///
+    /// Ends in [`Event::Done`] once the request is on disk, so a restart keeps it. The cluster starts when all initial
+    /// members have met, and [`RaftNode::waiting`](crate::RaftNode::waiting) says which one is missing. A node that
+    /// belongs to a cluster, or has just heard from one, rejects it with [`Refusal::ClusterExists`].
+    #[doc(alias("initialize", "init", "format", "bootstrap"))]
+    NewCluster,
     /// Replicates one proposal, on any node: a follower forwards it to the leader. Ends in
     /// [`Event::Proposed`] once it is committed.
     #[doc(alias = "client_write")]
@@ -63,7 +72,7 @@ pub enum Command {
     /// From `Proposed` on, the change has ended as soon as the latest [`Event::Membership`] is no longer
     /// [changing](crate::Members::are_changing). It may have been cancelled, so check the
     /// [voters](crate::Members::target). If the set of voters stays the same, that event arrives **before**
-    /// `Proposed`, and none follows.
+    /// `Proposed`. A further one names the [WAL](crate::Members::wal) of each added node, once that has responded.
     ///
     /// Retry after [`Refusal::Changing`], which means that the leader is new or the previous change is not
     /// committed. A follower reports any rejection by the leader as [`Refusal::Busy`]; if that persists,
@@ -80,7 +89,8 @@ pub enum Command {
     TransferLeadership(Option<NodeId>),
     /// Starts an election without waiting for the election timeout, for example in a new cluster. It is
     /// rejected while this node follows a live leader, and pre-vote protects a leader that the others have.
-    /// With leases, it is also rejected for an election timeout after a start.
+    /// With leases, it is also rejected for an election timeout after a start. In a new cluster, the election waits
+    /// until all initial members have met.
     ///
     /// Ends in [`Event::Done`] immediately. [`Event::Role`] reports the winner.
     #[doc(alias = "elect")]
@@ -103,8 +113,7 @@ pub enum Command {
 pub enum Change {
     /// Adds a voter, promotes a learner, or changes a voter's address.
     AddVoter {
-        /// Its id. If a node with another disk has ever had this id, start the new one with
-        /// [`Builder::rejoin`](crate::Builder::rejoin), which makes that safe.
+        /// Its id. A member keeps its write-ahead log (WAL): to replace a lost one, remove the node first.
         id: NodeId,
         /// Where to reach it, in at most [`Members::ADDRESS_BYTES_MAX`](crate::Members::ADDRESS_BYTES_MAX)
         /// bytes.
@@ -114,8 +123,7 @@ pub enum Change {
     /// commands, but never votes.
     #[doc(alias = "non-voter")]
     AddLearner {
-        /// Its id. If a node with another disk has ever had this id, start the new one with
-        /// [`Builder::rejoin`](crate::Builder::rejoin), which makes that safe.
+        /// Its id. A member keeps its write-ahead log (WAL): to replace a lost one, remove the node first.
         id: NodeId,
         /// Where to reach it.
         address: Bytes,

@@ -1,7 +1,7 @@
 use quorate_machine::NodeId;
 use thiserror::Error;
 
-use crate::id::Index;
+use crate::{id::Index, shared::waiting::Waiting};
 
 /// Why a command was rejected. It has changed nothing.
 ///
@@ -22,6 +22,12 @@ pub enum Refusal {
     /// No leader became known in time.
     #[error("no leader is known")]
     NoLeader,
+    /// No leader became known in time, because of a write-ahead log: see [`RaftNode::waiting`](crate::RaftNode::waiting).
+    #[error("{0}")]
+    Waiting(Waiting),
+    /// This node belongs to a cluster, or has just received a message from one, so it creates no new one.
+    #[error("the cluster exists already")]
+    ClusterExists,
     /// No leader confirmed the read in time.
     #[error("no leader confirmed the read in time")]
     Unconfirmed,
@@ -79,10 +85,10 @@ pub enum Refusal {
     /// timeout. With lease reads, a node assumes so after each start.
     #[error("a leader may still be alive; transfer its leadership instead")]
     LeaderMayBeAlive,
-    /// Only a voter can be asked to lead. One that rejoins cannot campaign until it has caught up.
-    #[error("{node} is not a voter, or is still rejoining")]
+    /// Only a voter can be asked to lead, and only an initial member to create a cluster.
+    #[error("{node} is not a voter")]
     NotAVoter {
-        /// The node that was to lead.
+        /// The node that was asked.
         node: NodeId,
     },
     /// The node to remove is not in the latest membership that this node knows. Or this node itself is not,

@@ -24,7 +24,13 @@ impl RaftNode {
         if matches!(self.role(), Role::Candidate | Role::Leader) {
             return Ok(());
         }
-        if !self.members().voters().contains(node) || self.is_rejoining() {
+        // A node that is not admitted yet campaigns as soon as it is.
+        let is_voter = if self.admission.is_admitted() {
+            self.is_voter()
+        } else {
+            self.members().voters().contains(node)
+        };
+        if !is_voter || self.awaits_barrier() {
             return Err(Refusal::NotAVoter { node });
         }
         if self.has_live_leader(now) {

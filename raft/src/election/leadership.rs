@@ -3,16 +3,16 @@
 
 use core::time::Duration;
 
-use quorate_machine::{NodeId, Time};
+use quorate_machine::Time;
 
-use crate::id::Term;
+use crate::{id::Term, shared::identity::Peer};
 
 /// What a node knows about the leader.
 #[derive(Clone, Debug)]
 pub(crate) struct Leadership {
     /// The leader of the current term. It is this node exactly if that has the role of the leader, and `None`
     /// on a candidate or pre-candidate.
-    leader: Option<NodeId>,
+    leader: Option<Peer>,
     /// When a leader's message last arrived, unless it has stepped down since. It outlives the leader's term,
     /// as a lease does.
     contact_at: Option<Time>,
@@ -29,7 +29,7 @@ pub(crate) struct Leadership {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Tenure {
     pub(crate) term: Term,
-    pub(crate) leader: NodeId,
+    pub(crate) leader: Peer,
 }
 
 impl Leadership {
@@ -43,11 +43,11 @@ impl Leadership {
         }
     }
 
-    pub(crate) const fn leader(&self) -> Option<NodeId> {
+    pub(crate) const fn leader(&self) -> Option<Peer> {
         self.leader
     }
 
-    pub(crate) const fn set_leader(&mut self, leader: NodeId) {
+    pub(crate) const fn set_leader(&mut self, leader: Peer) {
         self.leader = Some(leader);
     }
 

@@ -47,6 +47,14 @@ impl ElectionTimer {
         self.deadline = now;
     }
 
+    pub(crate) const fn stop(&mut self) {
+        self.deadline = Time::MAX;
+    }
+
+    pub(crate) fn is_stopped(&self) -> bool {
+        self.deadline == Time::MAX
+    }
+
     /// From now on, each draw yields this timeout.
     #[cfg(feature = "_lessons")]
     pub(crate) fn fix(&mut self, timeout: Duration) {

@@ -1,0 +1,180 @@
+//! A member is a node with one particular write-ahead log (WAL). This file connects Raft to the rules of
+//! [`crate::shared::admission`], and lets a leader name the WAL of a joining node.
+//!
+//! A change adds a node without a WAL. The leader asks that node for its WAL, and names it in a further membership
+//! entry. Only then does it send the log. No entry gives a named member another WAL.
+
+use quorate_machine::{Aside, NodeId, Tag, Time};
+
+use crate::{
+    ignored::IgnoreReason,
+    message::{Body, Message},
+    refusal::Refusal,
+    shared::{
+        admission::{Hello, Misaddressed, NoNewCluster, Standing},
+        envelope::Envelope,
+        identity::{Identity, Peer},
+        waiting::Waiting,
+    },
+    state::{Out, RaftNode},
+    storage::{disk::Mark, record::Record},
+};
+
+impl RaftNode {
+    /// The id of this node's write-ahead log (WAL), and the cluster to which that belongs.
+    pub const fn identity(&self) -> &Identity {
+        self.admission.identity()
+    }
+
+    /// What this node waits for, if it has no leader and the cause is a write-ahead log (WAL): a new cluster has not
+    /// been created, the cluster does not know this WAL, or too many voters have lost theirs. Log a new result. Its
+    /// text says what an operator can do.
+    ///
+    /// ```
+    /// # use std::time::Duration;
+    /// use quorate_raft::node::{Builder, Command, Lab, NodeId, RaftNode, Waiting};
+    /// # let members = [1, 2, 3].map(|id| (NodeId(id), "host:7000"));
+    /// # let mut lab: Lab<RaftNode> = Lab::new();
+    /// # for (id, _) in members { lab.start(id, Builder::new(id, members)?)?; }
+    ///
+    /// lab.run(Duration::from_secs(1));
+    /// assert_eq!(lab.node(NodeId(2)).unwrap().waiting(), Some(Waiting::NewCluster));
+    ///
+    /// lab.submit(NodeId(1), Command::NewCluster);
+    /// lab.run(Duration::from_secs(1));
+    /// assert_eq!(lab.node(NodeId(2)).unwrap().waiting(), None);
+    /// # Ok::<(), Box<dyn std::error::Error>>(())
+    /// ```
+    pub fn waiting(&self) -> Option<Waiting> {
+        if self.leader().is_some() {
+            return None;
+        }
+        self.admission.waiting(self.clock.latest(), self.has_lost_majority())
+    }
+
+    /// Whether `member` has just reported another WAL than the one that the membership names.
+    pub(crate) fn has_other_wal(&self, member: NodeId) -> bool {
+        let named = self.members().peer(member);
+        named.is_some_and(|named| self.admission.has_other_wal(self.clock.latest(), named))
+    }
+
+    fn has_lost_majority(&self) -> bool {
+        !self.membership.voters().has_quorum(|voter| !self.has_other_wal(voter))
+    }
+
+    /// The outcome follows a record of its own, so that it also waits for that of an earlier request.
+    pub(crate) fn new_cluster(&mut self, now: Time, tag: Tag, out: &mut Out) -> Result<(), Refusal> {
+        match self.admission.request_new_cluster(now) {
+            Ok(()) => {}
+            Err(NoNewCluster::Exists) => return Err(Refusal::ClusterExists),
+            Err(NoNewCluster::NotListed) => return Err(Refusal::NotAVoter { node: self.config.id }),
+        }
+
+        self.record_identity(out);
+        self.persist(Record::Identity(self.identity().clone()), Mark::NewCluster(Aside::new(tag)), out);
+        Ok(())
+    }
+
+    /// Writes the identity if it has changed, and acts on its new stage.
+    pub(crate) fn record_identity(&mut self, out: &mut Out) {
+        let Some(identity) = self.admission.take_record() else { return };
+        self.membership.found(&identity);
+        self.persist(Record::Identity(identity), Mark::Identity, out);
+
+        if self.admission.is_admitted() && self.election_timer.is_stopped() {
+            self.election_timer.restart(self.clock.latest());
+        }
+    }
+
+    pub(crate) fn on_identity_durable(&mut self, now: Time, out: &mut Out) {
+        self.admission.on_durable(now);
+        self.record_identity(out);
+    }
+
+    /// The first message for this WAL admits it. Returns whether this is that message.
+    #[cold]
+    pub(crate) fn on_other_envelope(
+        &mut self,
+        now: Time,
+        from: NodeId,
+        envelope: &Envelope,
+        out: &mut Out,
+    ) -> bool {
+        let reason = match self.admission.on_other(now, from, envelope) {
+            Ok(()) => {
+                self.record_identity(out);
+                return true;
+            }
+            Err(Misaddressed::OtherCluster) => IgnoreReason::OtherCluster,
+            Err(Misaddressed::OtherWal) => IgnoreReason::ForOtherWal,
+        };
+
+        self.counters.strangers += 1;
+        self.ignore(from, reason);
+        false
+    }
+
+    #[cold]
+    pub(crate) fn on_hello(&mut self, now: Time, from: NodeId, hello: Hello, out: &mut Out) {
+        self.admission.on_hello(now, from, hello);
+        self.record_identity(out);
+
+        if self.admission.is_admitted() {
+            self.check_wal(from, &hello);
+            self.name_wal(now, from, &hello);
+        }
+        if hello.is_request {
+            send_hello(from, self.admission.response(self.standing_of(from)), out);
+        }
+    }
+
+    fn check_wal(&mut self, from: NodeId, hello: &Hello) {
+        if hello.bound_to().is_some_and(|cluster| cluster != self.identity().cluster) {
+            self.ignore(from, IgnoreReason::OtherCluster);
+        } else if self.has_other_wal(from) {
+            self.ignore(from, IgnoreReason::FromOtherWal);
+        }
+    }
+
+    fn standing_of(&self, node: NodeId) -> Standing {
+        if !self.has_other_wal(node) {
+            Standing::Unknown
+        } else if self.leader().is_none() && self.has_lost_majority() {
+            Standing::LostMajority
+        } else {
+            Standing::OtherWal
+        }
+    }
+
+    /// On a node that is not admitted: asks the others for their identities.
+    #[cold]
+    pub(crate) fn request_identities(&mut self, now: Time, out: &mut Out) {
+        for node in self.admission.take_requests(now) {
+            send_hello(node, self.admission.request(), out);
+        }
+    }
+
+    /// On the leader: asks the members without a named WAL for their identities.
+    pub(crate) fn request_wals(&self, out: &mut Out) {
+        if !self.may_change() {
+            return;
+        }
+        for node in self.membership.unnamed() {
+            send_hello(node, self.admission.request(), out);
+        }
+    }
+
+    fn name_wal(&mut self, now: Time, node: NodeId, hello: &Hello) {
+        let may_append = self.may_change() && !self.is_transferring();
+        if may_append && self.members().is_unnamed(node) && self.admission.may_name(hello) {
+            let named = self.members().clone().name(Peer { node, wal: hello.wal });
+            self.append_members(now, named);
+        }
+    }
+}
+
+fn send_hello(to: NodeId, hello: Option<Hello>, out: &mut Out) {
+    if let Some(hello) = hello {
+        out.send(to, Message { envelope: Envelope::ZERO, term: crate::Term(0), body: Body::Hello(hello) });
+    }
+}
