@@ -29,6 +29,11 @@ pub(crate) trait Demo: Default + 'static {
     /// Returns the node's configuration, or `None` if these nodes cannot form a cluster.
     fn config(id: NodeId, nodes: &[NodeId]) -> Option<<Self::Machine as Durable>::Config>;
 
+    /// The command that creates a cluster, if the protocol needs one. A scene begins after that.
+    fn new_cluster() -> Option<<Self::Machine as Machine>::Command> {
+        None
+    }
+
     /// A node has started, for the first time or again.
     fn on_start(&mut self, _context: &mut Context<'_, Self::Machine>) {}
 

@@ -123,7 +123,7 @@ pub const LESSONS: &[Lesson] = &[
             moment(
                 FIRST,
                 "n1 follows n4",
-                "The old leader rejoins as a follower, and gets the missing entries from n4.",
+                "The old leader returns as a follower, and gets the missing entries from n4.",
             ),
         ],
     },

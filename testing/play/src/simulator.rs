@@ -10,7 +10,7 @@ use std::{
 use quorate_machine::{Durable, Lab, Machine as _, NodeId, Rng, Seed, Time};
 
 use crate::{
-    demo::{Demo, World, join_names},
+    demo::{Demo, ELECTION_TIMEOUT, World, join_names},
     recording::{Importance, InFlightMessage, NodeTimeline, Recording, duration_micros, micros},
     scene::{Action, Scene},
 };
@@ -83,11 +83,34 @@ impl<S: Demo> Simulator<S> {
             simulator.announce("This protocol needs more nodes.".to_owned());
         }
 
+        simulator.create_cluster();
         for id in ids {
             simulator.world.lab.delay_disk(id, SYNC_LATENCY);
             simulator.start(id);
         }
         simulator
+    }
+
+    /// Gives the nodes the disks of a new cluster that has held no election yet.
+    fn create_cluster(&mut self) {
+        let Some(command) = S::new_cluster() else { return };
+        let ids = &self.world.ids;
+
+        let mut first_start = Lab::<S::Machine>::with_seed(self.seed);
+        for id in ids {
+            let Some(config) = S::config(*id, ids) else { return };
+            if first_start.start(*id, config).is_err() {
+                return;
+            }
+        }
+        first_start.submit(NodeId(1), command);
+        first_start.run(ELECTION_TIMEOUT / 2);
+
+        for id in ids {
+            if let Some(disk) = first_start.disk(*id) {
+                self.world.lab.replace_disk(*id, disk.clone());
+            }
+        }
     }
 
     /// Records each message when it is sent, and drops those on cut links.

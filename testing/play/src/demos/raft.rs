@@ -43,6 +43,10 @@ impl Demo for RaftDemo {
         Some(config.into())
     }
 
+    fn new_cluster() -> Option<Command> {
+        Some(Command::NewCluster)
+    }
+
     fn fix_election_timeout(raft: &mut RaftNode, now: Time, timeout: Duration) {
         raft.fix_election_timeout(now, timeout);
     }
@@ -146,7 +150,7 @@ impl Demo for RaftDemo {
         NodeView { first_index: Some(first_index), ..NodeView::new(role, format!("term {term}"), cells) }
     }
 
-    fn label(Message { term, body }: &Message) -> Label {
+    fn label(Message { term, body, .. }: &Message) -> Label {
         let (kind, text) = match body {
             Body::PreVote { .. } => (MessageKind::Request, "Pre-vote request.".to_owned()),
             Body::PreVoted { granted: true, .. } => (MessageKind::Accept, "Pre-vote granted.".to_owned()),
