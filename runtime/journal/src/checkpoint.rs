@@ -110,8 +110,7 @@ impl Checkpoint {
 impl Written {
     fn publish(self, folder: &Directory, generation: u64, journal_first: u64) -> io::Result<()> {
         // No later journal is begun during a checkpoint.
-        let journal_last = generation;
-        Marker { generation, checkpoint_frames: self.frames, journal_first, journal_last }.publish(folder)
+        Marker::new(generation, self.frames, journal_first).publish(folder)
     }
 }
 

@@ -10,6 +10,7 @@ use crate::{
     Directory, DroppedTail, Folder, JournalFolderError,
     disk::{Disk, PADDING},
     files::{self, CURRENT, Create, Marker},
+    read_only::Cause,
 };
 
 /// Statistics of a recovery from the write-ahead log.
@@ -93,6 +94,7 @@ fn open_with(
 
     let last = latest_generation(folder, marker.journal_last)?;
     let journals = read_journals(folder, &marker, last)?;
+    check_end(&marker, &journals)?;
     let journal_bytes = journals.iter().map(JournalFile::valid_bytes).sum();
     let Some((tail, complete)) = journals.split_last() else {
         return Err(JournalFolderError::Missing {
@@ -113,8 +115,8 @@ fn open_with(
     Ok(Opened { sources, generation: last, file, header, end, torn_bytes, journal_bytes, checkpoint_bytes })
 }
 
-/// Checks all files as [`open`] does, and writes nothing. If the last journals are lost, this only reports it, because
-/// a rescue is then the only way to get the records of the others.
+/// Checks all files as [`open`] does, and writes nothing. If the end of the log is lost, this only reports it,
+/// because a rescue is then the only way to get the other records.
 pub(crate) fn read_only(
     folder: &Directory,
 ) -> Result<(Vec<Source>, Option<DroppedTail>), JournalFolderError> {
@@ -133,7 +135,7 @@ pub(crate) fn read_only(
     let last = latest_generation(folder, marker.generation)?;
     let journals = read_journals(folder, &remaining, last)?;
 
-    let torn = journals.last().and_then(JournalFile::dropped_tail);
+    let torn = journals.last().and_then(|tail| tail.dropped_tail(&marker));
     let dropped = lost_journal(folder, &marker, &journals).or(torn);
     sources.extend(journals.into_iter().filter_map(JournalFile::into_source));
     Ok((sources, dropped))
@@ -153,7 +155,7 @@ fn lost_journal(folder: &Directory, marker: &Marker, journals: &[JournalFile]) -
     }
 
     let path = folder.path().join(files::journal_name(generation));
-    Some(DroppedTail { path, offset: 0, bytes, intact_records: 0, is_segment_lost: true })
+    Some(DroppedTail { path, offset: 0, bytes, intact_records: 0, cause: Cause::SegmentLost })
 }
 
 /// Deletes checkpoints that were not published, and files that a checkpoint has replaced. If that fails, or there is
@@ -186,7 +188,20 @@ fn check_published(folder: &Directory, marker: &Marker) -> Result<(), JournalFol
     }
 
     let last = latest_generation(folder, marker.journal_last)?;
-    read_journals(folder, marker, last)?;
+    check_end(marker, &read_journals(folder, marker, last)?)
+}
+
+/// Fails if the log is shorter than at its latest clean stop. No crash does that.
+fn check_end(marker: &Marker, journals: &[JournalFile]) -> Result<(), JournalFolderError> {
+    let Some(tail) = journals.last() else { return Ok(()) };
+    let records = tail.lost_records(marker);
+    if records > 0 {
+        return Err(JournalFolderError::Truncated {
+            path: tail.path.clone(),
+            offset: tail.valid_bytes(),
+            records,
+        });
+    }
     Ok(())
 }
 
@@ -219,8 +234,7 @@ fn initialize(folder: &Directory) -> Result<Marker, JournalFolderError> {
     let header = files::new_header(1);
     files::create(folder, 0, &header).map_err(io(&folder.path().join(files::journal_name(0))))?;
 
-    let marker =
-        Marker { generation: 0, checkpoint_frames: 0, journal_first: header.first(), journal_last: 0 };
+    let marker = Marker::new(0, 0, header.first());
     marker.publish(folder).map_err(io(&folder.path().join(CURRENT)))?;
     Ok(marker)
 }
@@ -365,18 +379,25 @@ impl JournalFile {
         torn.bytes.saturating_sub(padding as u64)
     }
 
-    fn dropped_tail(&self) -> Option<DroppedTail> {
+    /// How many records of the latest clean stop are missing, if this is the last file.
+    fn lost_records(&self, marker: &Marker) -> u64 {
+        marker.synced.saturating_sub(self.sequence_next().saturating_sub(1))
+    }
+
+    fn dropped_tail(&self, marker: &Marker) -> Option<DroppedTail> {
         let bytes = if self.read.is_some() { self.torn_bytes() } else { self.bytes.len() as u64 };
-        if bytes == 0 {
-            return None;
-        }
+        let cause = match self.lost_records(marker) {
+            0 if bytes == 0 => return None,
+            0 => Cause::Unknown,
+            records => Cause::Truncated { records },
+        };
 
         let offset = self.valid_bytes();
         let intact_records = match &self.read {
             Some(read) => Salvage::new(self.bytes.clone(), read.scan.header(), offset).count() as u64,
             None => 0,
         };
-        Some(DroppedTail { path: self.path.clone(), offset, bytes, intact_records, is_segment_lost: false })
+        Some(DroppedTail { path: self.path.clone(), offset, bytes, intact_records, cause })
     }
 
     fn valid_bytes(&self) -> u64 {

@@ -36,16 +36,18 @@ pub(crate) struct Worker {
     synced_length: u64,
     /// Where the latest preallocation in `tail` ends, or would have ended if it failed. Zero if there was none.
     preallocated_length: u64,
+    /// The last frame that was written.
+    sequence: u64,
     shared: Arc<Shared>,
     /// The thread that writes a checkpoint.
     checkpointing: Option<JoinHandle<()>>,
 }
 
 impl Worker {
-    /// `tail` is synced.
-    pub(crate) const fn new(folder: Arc<Folder>, tail: Tail, shared: Arc<Shared>) -> Self {
+    /// `tail` is synced, up to the frame `sequence`.
+    pub(crate) const fn new(folder: Arc<Folder>, tail: Tail, sequence: u64, shared: Arc<Shared>) -> Self {
         let synced_length = tail.length;
-        Self { folder, tail, synced_length, preallocated_length: 0, shared, checkpointing: None }
+        Self { folder, tail, synced_length, preallocated_length: 0, sequence, shared, checkpointing: None }
     }
 
     /// Works until the queue is closed and empty, or until a write fails or panics.
@@ -73,7 +75,19 @@ impl Worker {
                 Job::Rotate(rotation) => self.rotate(rotation)?,
             }
         }
-        self.seal()
+
+        self.seal()?;
+        self.join_checkpoint();
+        // Nothing is lost without it, so a full disk must not fail the stop.
+        let _ = self.record_clean_stop();
+        Ok(())
+    }
+
+    /// Lets the next start tell a truncated log from a torn tail.
+    fn record_clean_stop(&self) -> io::Result<()> {
+        // A file that has replaced the segment lacks the last records, which may not have been acknowledged.
+        self.tail.check_file(self.folder.directory())?;
+        files::record_synced(self.folder.directory(), self.sequence)
     }
 
     fn append(&mut self, mut batch: Batch) -> Result<(), WriteError> {
@@ -84,6 +98,7 @@ impl Worker {
         if let Some(deferred) = batch.deferred.take() {
             self.append_deferred(deferred, &mut batch.bytes)?;
         }
+        self.sequence = batch.sequence;
         let bytes = self.tail.length - begin;
         (self.shared.observe)(Report::Written { records: batch.records, bytes });
 

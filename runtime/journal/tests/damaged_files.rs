@@ -46,6 +46,7 @@ struct Original {
     text_before_last_record: String,
     /// The text before the last segment.
     text_before_last_segment: String,
+    has_crashed: bool,
 }
 
 impl Original {
@@ -73,7 +74,14 @@ impl Original {
 
         let files = read_files(data.path());
         assert!(files.contains_key("checkpoint-1") && files.contains_key(LAST_SEGMENT), "{:?}", files.keys());
-        Self { files, text, text_before_last_record, text_before_last_segment }
+        Self { files, text, text_before_last_record, text_before_last_segment, has_crashed: false }
+    }
+
+    /// Makes `CURRENT` look as if the node had crashed, or a version before 0.2.0 had stopped.
+    fn forget_clean_stop(&mut self) {
+        let marker = self.files.get_mut("CURRENT").unwrap();
+        *marker = marker.strip_suffix(b"synced 28\n").unwrap().to_vec();
+        self.has_crashed = true;
     }
 
     /// What crashes have left: a replaced segment, and an unfinished checkpoint.
@@ -84,6 +92,7 @@ impl Original {
 
     /// Makes `CURRENT` look as if a version before 0.1.8 had written it.
     fn forget_last_segment(&mut self) {
+        self.forget_clean_stop();
         let marker = self.files.get_mut("CURRENT").unwrap();
         *marker = marker.strip_suffix(b"journal_last 3\n").unwrap().to_vec();
     }
@@ -101,7 +110,7 @@ impl Original {
 
     /// Whether the damage looks like a torn tail, and has cost no more than the records in that tail.
     fn may_recover(&self, text: &str, name: &str, damage: Damage) -> bool {
-        if name != LAST_SEGMENT {
+        if !self.has_crashed || name != LAST_SEGMENT {
             return false;
         }
 
@@ -155,6 +164,7 @@ pub(crate) fn a_start_recovers_all_records_or_changes_nothing() {
 
     let plain = Original::new();
     let mut with_leftovers = Original::new();
+    with_leftovers.forget_clean_stop();
     with_leftovers.add_leftovers();
 
     for original in [plain, with_leftovers] {
@@ -227,4 +237,68 @@ pub(crate) fn a_rescue_reports_a_lost_last_segment_and_reads_the_others() {
     // Nothing is lost by a crash while the next segment is created.
     original.files.insert("journal-4".into(), Vec::new());
     assert_eq!(rescue(&original.files), (original.text, None));
+}
+
+#[test]
+pub(crate) fn a_log_that_is_shorter_than_at_a_clean_stop_can_only_be_rescued() {
+    let mut original = Original::new();
+    original.add_leftovers();
+    let length = original.files[LAST_SEGMENT].len();
+    let cases = [
+        (Damage::Truncate { length: length - 1 }, 1, &original.text_before_last_record),
+        (Damage::Flip { bit: length * 8 - 1 }, 1, &original.text_before_last_record),
+        (Damage::Truncate { length: HEADER_BYTES }, 2, &original.text_before_last_segment),
+    ];
+
+    for (damage, lost, remaining) in cases {
+        let before = original.damaged(LAST_SEGMENT, damage);
+        let data = directory_with(&before);
+        let Err(error) = Node::open(data.path(), limits()) else {
+            panic!("{damage:?}: the node has started")
+        };
+        let cause = format!("lacks {lost} of the records that it had at a clean stop");
+        assert!(error.to_string().contains(&cause), "{error}");
+
+        let mut after = read_files(data.path());
+        after.insert("INCARNATION".into(), before["INCARNATION"].clone());
+        assert!(after == before, "{damage:?}: a file has changed");
+
+        let (text, dropped) = rescue(&after);
+        assert_eq!(&text, remaining);
+        let warning = dropped.unwrap().to_string();
+        assert!(warning.contains(&cause), "{warning}");
+    }
+}
+
+#[test]
+#[cfg(unix)]
+pub(crate) fn a_clean_stop_does_not_count_records_in_a_replaced_segment() {
+    let data = tempfile::tempdir().unwrap();
+    let segment = data.path().join("journal-0");
+    let mut node = Node::open(data.path(), Limits::default()).unwrap();
+    node.append("acknowledged");
+
+    let bytes = fs::read(&segment).unwrap();
+    fs::remove_file(&segment).unwrap();
+    fs::write(&segment, bytes).unwrap();
+    node.journal.persist::<_, Postcard>(None, "never acknowledged".to_owned()).unwrap();
+    node.journal.finish().unwrap();
+    drop(node);
+
+    assert_eq!(Node::open(data.path(), Limits::default()).unwrap().text(), "acknowledged");
+}
+
+#[test]
+fn the_count_of_durable_records_survives_checkpoints_and_restarts() {
+    let original = Original::new();
+    let data = directory_with(&original.files);
+    let mut node = Node::open(data.path(), limits()).unwrap();
+    assert_eq!(node.journal.durable_records(), 28);
+
+    node.append("more,");
+    node.journal.request_checkpoint();
+    node.checkpoint_if_due();
+    assert_eq!(node.journal.durable_records(), 29);
+    drop(node);
+    assert_eq!(Node::open(data.path(), limits()).unwrap().journal.durable_records(), 29);
 }

@@ -94,6 +94,13 @@ impl Node {
     }
 }
 
+/// Stops the node, and removes the evidence that it has stopped cleanly.
+fn crash(node: Node, data: &Path) {
+    let marker = fs::read(data.join("CURRENT")).unwrap();
+    drop(node);
+    fs::write(data.join("CURRENT"), marker).unwrap();
+}
+
 /// The file after a power failure during the sync that would have turned `synced` into `written`. It has the
 /// length of either or one in between, and each sector of either.
 fn interrupted(synced: &[u8], written: &[u8], rng: &mut Rng) -> Vec<u8> {
@@ -152,7 +159,7 @@ pub(crate) fn any_unsynced_sectors_may_survive() {
                 synced = std::mem::replace(&mut written, fs::read(&wal).unwrap());
             }
 
-            drop(node);
+            crash(node, data);
             let file = interrupted(&synced, &written, rng);
             fs::write(&wal, &file).unwrap();
 
@@ -184,7 +191,7 @@ pub(crate) fn zeros_in_place_of_synced_records_are_reported() {
     let last_frame_offset = node.journal.journal_bytes() as usize;
     node.write_synced(10);
     let crashed = fs::read(&wal).unwrap();
-    drop(node);
+    crash(node, data);
 
     let closed = fs::read(&wal).unwrap();
 

@@ -20,12 +20,22 @@ pub(crate) fn identity() -> Identity {
     Identity { cluster: "test".into(), node: NODE }
 }
 
+/// In a new directory, this also creates the cluster.
 pub(crate) fn open(data: &Path, limits: &Limits) -> Runner<RaftNode> {
     let folder = Folder::open(data, identity()).unwrap();
     let mut config = Config::new(NODE, Voters::majority([NODE]).unwrap());
     config.election_timeout = std::time::Duration::from_millis(2);
     config.heartbeat = std::time::Duration::from_millis(1);
-    Runner::open(folder, config.into(), limits.clone()).unwrap()
+    let mut node: Runner<RaftNode> = Runner::open(folder, config.into(), limits.clone()).unwrap();
+
+    if node.recovery().records == 0 {
+        node.submit(Tag(0), Command::NewCluster);
+        while !matches!(
+            node.next_output().unwrap().unwrap(),
+            Output::Emit(Event::Role { leader: Some(_), .. })
+        ) {}
+    }
+    node
 }
 
 fn checkpoints_from(bytes: u64) -> Limits {
