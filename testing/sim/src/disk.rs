@@ -224,10 +224,12 @@ where
         }
     }
 
-    /// Erases everything, and begins again with `image`.
-    pub(crate) fn wipe(&mut self, image: M::Image) {
-        let wal_bytes = self.wal_bytes.take().map(WalBytes::blank);
-        *self = Self { image, ..Self::new(wal_bytes) };
+    pub(crate) fn with_image(self, image: M::Image) -> Self {
+        Self { image, ..self }
+    }
+
+    pub(crate) fn wipe(&mut self) {
+        *self = Self::new(self.wal_bytes.take().map(WalBytes::blank));
     }
 }
 

@@ -39,13 +39,6 @@ pub trait Explored:
     /// state.
     type Ghost: Clone + Default + Hash;
 
-    /// Whether the crash that ends this incarnation of a node also wipes its disk. For `quorate-subjects`; not part
-    /// of the public API.
-    #[doc(hidden)]
-    fn wipes_disk(&self, _incarnation: u64) -> bool {
-        false
-    }
-
     /// Checks the state after one step of one node. As in [`Invariant::after`](crate::Invariant::after), the
     /// node's application has received the events, but the messages have not left and the records are not on
     /// disk yet.

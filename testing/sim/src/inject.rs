@@ -199,8 +199,8 @@ impl<S: Subject> World<'_, S> {
         self.lost = self.lost.with(self.nodes[index].id);
         if self.subject.survives_wipe() {
             let node = &mut self.nodes[index];
-            let image = self.subject.on_wipe(&mut node.app, node.incarnation);
-            node.disk.wipe(image);
+            self.subject.on_wipe(&mut node.app);
+            node.disk.wipe();
             self.restart_after(index, down);
         } else {
             self.destroy(index);

@@ -8,7 +8,6 @@ use crate::{
     disk::Disk,
     endurance::LastingFault,
     subject::{ImageOf, RecordOf, Subject},
-    wal_bytes::WalBytes,
 };
 
 /// One node of the simulated cluster.
@@ -50,19 +49,13 @@ pub struct Node<S: Subject> {
 }
 
 impl<S: Subject> Node<S> {
-    pub(crate) fn new(
-        id: NodeId,
-        app: S::App,
-        clock: LocalClock,
-        wal_bytes: Option<WalBytes>,
-        rng: Rng,
-    ) -> Self {
+    pub(crate) fn new(id: NodeId, app: S::App, clock: LocalClock, disk: Disk<S::Machine>, rng: Rng) -> Self {
         Self {
             id,
             machine: None,
             app,
             incarnation: 0,
-            disk: Disk::new(wal_bytes),
+            disk,
             clock,
             out: Outbox::new(),
             next_wake: None,

@@ -50,6 +50,12 @@ pub trait Subject: Sync + Sized {
         Self::Machine::recover(config, image, seed, now)
     }
 
+    /// What the disk of node `id` holds at its first start, by default nothing. Override it to begin with a cluster that
+    /// has been created already.
+    fn first_image(&self, _id: NodeId, _plan: &Plan) -> ImageOf<Self> {
+        Default::default()
+    }
+
     /// Passes an input to a state machine in a simulation or a property test. An override can call a method of the
     /// state machine in place of a command. For `quorate-subjects`; not part of the public API.
     #[doc(hidden)]
@@ -175,11 +181,16 @@ pub trait Subject: Sync + Sized {
         false
     }
 
-    /// Resets the application of a node whose disk was wiped, and returns what its new disk holds. No two wipes of
-    /// a node have the same `incarnation`. For `quorate-subjects`; not part of the public API.
+    /// Resets the application of a node whose disk was wiped. For `quorate-subjects`; not part of the public API.
     #[doc(hidden)]
-    fn on_wipe(&self, _app: &mut Self::App, _incarnation: u64) -> ImageOf<Self> {
-        Default::default()
+    fn on_wipe(&self, _app: &mut Self::App) {}
+
+    /// The id under which a node runs in a simulation. If several have the same, each message for that id goes to one of
+    /// them that is up. For `quorate-subjects`; not part of the public API.
+    #[doc(hidden)]
+    #[inline]
+    fn id_of(&self, node: NodeId, _plan: &Plan) -> NodeId {
+        node
     }
 
     /// How many nodes may lose acknowledged records to disk loss or corruption, by default a minority. A plan

@@ -7,6 +7,7 @@ use crate::{
     clock::LocalClock,
     contract,
     corrupt::{framed_and_corrupted, is_accepted},
+    disk::Disk,
     explore::Breach,
     fault::NodeSet,
     fingerprint::Fingerprint,
@@ -154,7 +155,8 @@ impl<'a, S: Subject> World<'a, S> {
                 let app = subject.app(NodeId(id), plan);
                 let clock = LocalClock::new(&plan.clocks, clocks.fork(id));
                 let wal_bytes = keeps_bytes.then(|| WalBytes::new(rng.fork(streams::DISKS).fork(id).draw()));
-                Node::new(NodeId(id), app, clock, wal_bytes, rng.fork(streams::NODES).fork(id))
+                let disk = Disk::new(wal_bytes).with_image(subject.first_image(NodeId(id), plan));
+                Node::new(NodeId(id), app, clock, disk, rng.fork(streams::NODES).fork(id))
             })
             .collect();
 
@@ -302,6 +304,7 @@ impl<'a, S: Subject> World<'a, S> {
     fn on_deliver(&mut self, envelope: Envelope<MessageOf<S>>) -> Result<(), Verdict> {
         self.network.arrived(&envelope);
         let Envelope { from, to, number, corrupt, message } = envelope;
+        let to = self.receiver(to, number);
         let undelivered = if !self.network.is_open(from, to) {
             self.counters.cut += 1;
             Fate::Cut
@@ -314,13 +317,28 @@ impl<'a, S: Subject> World<'a, S> {
             Fate::Corrupted
         } else {
             self.counters.delivered += 1;
-            let from = self.nodes[from].id;
+            let from = self.subject.id_of(self.nodes[from].id, self.plan);
             return self.feed(to, Input::Receive { from, message }, number);
         };
 
         let to = self.nodes[to].id;
         self.recorder.add(self.now, || Happening::Undelivered { letter: number, to, fate: undelivered });
         Ok(())
+    }
+
+    /// The node that gets a message for the id of node `to`. If another one runs under that id too, chance decides.
+    fn receiver(&self, to: usize, number: u64) -> usize {
+        let addressed = &self.nodes[to];
+        let stands_in = |node: &Node<S>| {
+            node.id != addressed.id
+                && self.subject.id_of(node.id, self.plan) == addressed.id
+                && node.machine.is_some()
+        };
+
+        match self.nodes.iter().position(stands_in) {
+            Some(other) if addressed.machine.is_none() || self.rng.fork(number).below(2) == 0 => other,
+            Some(_) | None => to,
+        }
     }
 
     /// A frame with flipped bits must be rejected.

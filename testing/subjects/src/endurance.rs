@@ -85,6 +85,11 @@ pub trait Log:
 {
     fn start(settings: &Settings, image: Self::Image, seed: Seed, now: Time) -> Result<Self, Self::Error>;
 
+    /// The disk of a node once the nodes n1 to n3 have created the cluster.
+    fn first_image(_: NodeId) -> Self::Image {
+        Self::Image::default()
+    }
+
     fn proposal(payload: Bytes) -> Self::Command;
 
     fn linearizable_read() -> Self::Command;
@@ -216,6 +221,10 @@ impl<L: Log + 'static> Subject for Cluster<L> {
 
     fn config(&self, id: NodeId, plan: &Plan, (): &()) -> Settings {
         Settings::of(id, plan)
+    }
+
+    fn first_image(&self, id: NodeId, _: &Plan) -> L::Image {
+        L::first_image(id)
     }
 
     fn app(&self, _: NodeId, _: &Plan) {}

@@ -7,9 +7,6 @@ pub mod draw;
 mod elections;
 pub mod explored;
 mod invariants;
-#[cfg(feature = "raft")]
-#[doc(hidden)]
-pub mod lost_disks;
 mod marks;
 #[cfg(feature = "raft")]
 pub mod members;
@@ -22,12 +19,15 @@ pub mod samples;
 #[cfg(feature = "raft")]
 mod script;
 mod timing;
+#[cfg(feature = "raft")]
+#[doc(hidden)]
+pub mod wals;
 
 use core::time::Duration;
 
 use quorate_machine::NodeId;
 use quorate_quorum::Voters;
-use quorate_raft::{Config, Index, RaftNode};
+use quorate_raft::{ClusterId, Config, Identity, Image, Index, Peer, RaftNode, Stage, WalId};
 use quorate_sim::{Invariant, Plan, View};
 
 use self::cluster::Protocol;
@@ -132,7 +132,30 @@ fn voters(plan: &Plan) -> Voters {
     Voters::majority((1..=u64::from(plan.nodes)).map(NodeId)).expect("distinct ids")
 }
 
+/// The WAL id of all initial members of a cluster that takes random messages, so that these fit any sender.
+const SHARED_WAL: WalId = WalId(7);
+
+/// The disk of node `id` in a cluster that the nodes up to `initial` have just created. It is empty on any other node.
+pub fn founded_image(id: NodeId, initial: u64) -> Image {
+    image_with_wals(id, initial, |node| WalId(100 + node.0))
+}
+
+fn image_with_wals(id: NodeId, initial: u64, wal_of: fn(NodeId) -> WalId) -> Image {
+    if id.0 > initial {
+        return Image::default();
+    }
+
+    let peer = |node| Peer { node, wal: wal_of(node) };
+    let initial = (1..=initial).map(NodeId).map(peer).collect();
+    let identity = Identity { own: peer(id), stage: Stage::Admitted, cluster: ClusterId(9), initial };
+    Image { identity: Some(identity), ..Image::default() }
+}
+
 impl Protocol for Cluster {
+    fn first_image(&self, id: NodeId, plan: &Plan) -> Image {
+        image_with_wals(id, plan.nodes.into(), |_| SHARED_WAL)
+    }
+
     fn configure(&self, id: NodeId, plan: &Plan, applied: Index) -> Config {
         let mut pick = plans::limits(plan);
         Config {
@@ -185,8 +208,9 @@ impl Protocol for Cluster {
 /// Whether a node recovers equally well from these two images. The checkpoint may have a later snapshot than
 /// the records, instead of the entries up to there.
 #[cfg(feature = "raft")]
-pub(crate) fn are_equivalent(checkpoint: &api::Image, records: &api::Image) -> bool {
-    let has_same_vote = checkpoint.incarnation == records.incarnation
+pub(crate) fn are_equivalent(checkpoint: &Image, records: &Image) -> bool {
+    let has_same_vote = checkpoint.identity == records.identity
+        && checkpoint.incarnation == records.incarnation
         && checkpoint.term == records.term
         && checkpoint.vote == records.vote;
 
@@ -194,6 +218,6 @@ pub(crate) fn are_equivalent(checkpoint: &api::Image, records: &api::Image) -> b
     let remaining = records.entries.iter().skip(usize::try_from(compacted).unwrap_or(usize::MAX));
     let has_same_log = checkpoint.last() == records.last() && checkpoint.entries.iter().eq(remaining);
 
-    let snapshot_end = |image: &api::Image| image.snapshot.as_ref().map(|snapshot| snapshot.last.index);
+    let snapshot_end = |image: &Image| image.snapshot.as_ref().map(|snapshot| snapshot.last.index);
     has_same_vote && has_same_log && snapshot_end(checkpoint) >= snapshot_end(records)
 }

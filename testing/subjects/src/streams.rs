@@ -20,6 +20,8 @@ pub(crate) const NODE_OPTIONS: u64 = 0x7475_6e65;
 pub(crate) const MIXED_LEVELS: u64 = 0x6c65_766c;
 /// The order in which each node of a leaderless store lists the members.
 pub(crate) const MEMBER_ORDER: u64 = 0x6f72_6472;
+/// The directories and lists of a log that loses its WALs.
+pub(crate) const WALS: u64 = 0x7761_6c73;
 /// The rates of links and disks.
 pub(crate) const BANDWIDTH: u64 = 0x7261_7465;
 
@@ -37,3 +39,4 @@ pub(crate) const SIEGE_PLAN: u64 = 0x7369_6567;
 pub(crate) const SPLIT_PLAN: u64 = 0x7370_6c69;
 pub(crate) const STEADY_PLAN: u64 = 0x7374_6561;
 pub(crate) const TIDES_PLAN: u64 = 0x7469_6465;
+pub(crate) const WALS_PLAN: u64 = 0x7761_6c70;

@@ -59,7 +59,7 @@ fn test_random_config<S: Scripted>(subject: &S, g: &mut Gen) -> Result<bool, Str
     let size = g.size();
     let config_seed = u64::arbitrary(g);
     let config = || subject.some_config(&mut Gen::from_size_and_seed(size, config_seed), id, &plan);
-    let mut image = ImageOf::<S>::default();
+    let mut image = subject.first_image(id, &plan);
     let accepted = config().is_some_and(|config| {
         S::Machine::recover(config, image.clone(), Seed::from_parts(seed, 0), now).is_ok()
     });

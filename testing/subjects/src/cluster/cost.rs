@@ -35,7 +35,7 @@ impl Invariant<Cluster> for ChangesEnd {
 
     fn at_rest(&mut self, view: &View<'_, Cluster>) -> Result<(), String> {
         let Self(cluster) = self;
-        let is_healthy = |id: NodeId| view.core().contains(id) && !cluster.is_rejoining(view, id);
+        let is_healthy = |id: NodeId| view.core().contains(id);
 
         for id in view.core().iter() {
             let Some(leader) = view.node(id).and_then(Node::machine) else { continue };

@@ -135,11 +135,13 @@ impl Service {
         }
     }
 
-    pub(super) fn reacting(self, reactions: u8) -> Self {
+    #[must_use]
+    pub(crate) fn reacting(self, reactions: u8) -> Self {
         Self { reactions, ..self }
     }
 
-    pub(super) fn on_wipe(&mut self) {
+    #[allow(dead_code, reason = "only the service of `wals.rs` loses its disk")]
+    pub(crate) fn on_wipe(&mut self) {
         let empty = Self::new(self.snapshots, self.chunk_bytes, self.has_disk);
         *self = Self { reactions: self.reactions, disks_lost: self.disks_lost + 1, ..empty };
     }

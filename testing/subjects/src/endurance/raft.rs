@@ -36,6 +36,10 @@ impl Log for RaftNode {
         Builder::from(config).start(image, seed, now)
     }
 
+    fn first_image(id: NodeId) -> Image {
+        crate::raft::founded_image(id, 3)
+    }
+
     fn compaction(upto: u64, chunks: Vec<Bytes>) -> Command {
         Command::CompactChunks { upto: Index(upto), chunks }
     }

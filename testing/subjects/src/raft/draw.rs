@@ -4,8 +4,8 @@ use quickcheck::{Arbitrary, Gen};
 use quorate_machine::NodeId;
 use quorate_quorum::Voters;
 use quorate_raft::{
-    Batches, Body, Chunk, Command, Config, Entries, Entry, Index, LogId, Message, Payload, RaftNode, Record,
-    Role, Term,
+    Batches, Body, Chunk, ClusterId, Command, Config, Entries, Entry, Envelope, Hello, Identity, Index,
+    LogId, Message, Payload, Peer, RaftNode, Record, Role, Stage, Standing, Term, WalId,
 };
 use quorate_sim::{
     Plan,
@@ -23,24 +23,30 @@ pub struct Scene {
     pub delivered: u64,
     /// The role in its term, if there is a machine.
     pub role: Option<Role>,
+    /// That of a message from a member.
+    pub envelope: Envelope,
 }
 
 impl Scene {
     pub fn of(raft: &RaftNode) -> Self {
         let status = raft.status();
+        let identity = raft.identity();
         Self {
             term: status.term.0,
             last: status.last.index.0,
             committed: status.committed.0,
             delivered: status.delivered.0,
             role: Some(status.role),
+            envelope: Envelope { cluster: identity.cluster, from: super::SHARED_WAL, to: identity.own.wal },
         }
     }
 
     /// Numbers of every magnitude, so that encodings of every length occur.
     pub fn anywhere(g: &mut Gen) -> Self {
         let mut some = || u64::arbitrary(g) >> (u32::arbitrary(g) % 64);
-        Self { term: some(), last: some(), committed: some(), delivered: some(), role: None }
+        let ids = Envelope { cluster: ClusterId(some()), from: WalId(some()), to: WalId(some()) };
+        let envelope = if some() % 2 == 0 { Envelope::ZERO } else { ids };
+        Self { term: some(), last: some(), committed: some(), delivered: some(), role: None, envelope }
     }
 
     fn term(self, g: &mut Gen) -> Term {
@@ -89,18 +95,45 @@ fn request_id(g: &mut Gen) -> (u64, u64) {
 /// A message of any kind. Purely random messages rarely elect a leader, and soon depose it. So a third of the
 /// messages to a candidate grant its latest request, and a leader usually receives messages of its own term.
 pub fn message(g: &mut Gen, scene: Scene) -> Message {
+    let mut envelope = scene.envelope;
+    match below(g, 64) {
+        0 => envelope.cluster.0 ^= 1,
+        1 => envelope.from.0 ^= 1,
+        2 => envelope.to.0 ^= 1,
+        _ => {}
+    }
+
     let grants_request = below(g, 3) == 0;
     match scene.role {
         Some(Role::PreCandidate) if grants_request => {
             let campaign = Term(scene.term.saturating_add(1));
-            Message { term: Term(scene.term), body: Body::PreVoted { campaign, granted: true } }
+            Message { envelope, term: Term(scene.term), body: Body::PreVoted { campaign, granted: true } }
         }
         Some(Role::Candidate) if grants_request => {
-            Message { term: Term(scene.term), body: Body::Voted { granted: true } }
+            Message { envelope, term: Term(scene.term), body: Body::Voted { granted: true } }
         }
-        Some(Role::Leader) if below(g, 16) > 0 => Message { term: Term(scene.term), body: body(g, scene) },
-        _ => Message { term: scene.term(g), body: body(g, scene) },
+        Some(Role::Leader) if below(g, 16) > 0 => {
+            Message { envelope, term: Term(scene.term), body: body(g, scene) }
+        }
+        _ => Message { envelope, term: scene.term(g), body: body(g, scene) },
     }
+}
+
+/// A report of any identity.
+pub fn hello(g: &mut Gen, scene: Scene) -> Message {
+    let hello = Hello {
+        wal: WalId(near(g, scene.envelope.from.0)),
+        stage: stage(g),
+        cluster: ClusterId(near(g, scene.envelope.cluster.0)),
+        list: u64::arbitrary(g),
+        is_request: bool::arbitrary(g),
+        standing: *g.choose(&[Standing::Unknown, Standing::OtherWal, Standing::LostMajority]).expect("three"),
+    };
+    Message { envelope: Envelope::ZERO, term: scene.term(g), body: Body::Hello(hello) }
+}
+
+fn stage(g: &mut Gen) -> Stage {
+    *g.choose(&[Stage::Empty, Stage::Requested, Stage::Pledged, Stage::Admitted]).expect("four stages")
 }
 
 fn body(g: &mut Gen, scene: Scene) -> Body {
@@ -152,24 +185,32 @@ fn body(g: &mut Gen, scene: Scene) -> Body {
 
 fn rare_body(g: &mut Gen, scene: Scene, round: u64) -> Body {
     let (incarnation, sequence) = request_id(g);
-    match below(g, 11) {
+    match below(g, 9) {
         0 => Body::SteppedDown,
         1 => Body::TimeoutNow,
         2 => Body::NotAppended { incarnation, batches: Batches::One(sequence) },
         3 => Body::NotAppended { incarnation, batches: Batches::After(sequence) },
         4 => Body::Removed { at: scene.index(g) },
-        5 => Body::RequestBarrier { nonce: incarnation },
-        6 => Body::BarrierCommitted { nonce: incarnation, index: scene.index(g).max(Index(1)) },
-        7 => Body::MissingRange { after: Index(counter(g, scene.committed)), upto: scene.index(g) },
-        8 => Body::RejectedWithRanges { prev: scene.index(g), hint: scene.id(g), round },
-        9 => Body::QuerySupport,
+        5 => Body::MissingRange { after: Index(counter(g, scene.committed)), upto: scene.index(g) },
+        6 => Body::RejectedWithRanges { prev: scene.index(g), hint: scene.id(g), round },
+        7 => Body::QuerySupport,
         _ => Body::ReportSupport { queries_back: bool::arbitrary(g) },
     }
 }
 
 /// A record of any kind.
 pub fn record(g: &mut Gen, scene: Scene) -> Record {
-    match below(g, 5) {
+    match below(g, 6) {
+        5 => {
+            let peer = |g: &mut Gen| Peer { node: some_node(g, 5), wal: WalId(near(g, scene.envelope.to.0)) };
+            let initial = (0..below(g, 4)).map(|_| peer(g)).collect();
+            Record::Identity(Identity {
+                own: peer(g),
+                stage: stage(g),
+                cluster: scene.envelope.cluster,
+                initial,
+            })
+        }
         0 => Record::Incarnation(near(g, scene.term)),
         1 => {
             let node = some_node(g, 5).0;

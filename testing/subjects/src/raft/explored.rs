@@ -33,10 +33,10 @@ impl Explored for Cluster {
                 Effect::Emit(Event::Role { role: Role::Leader, term, .. }) => {
                     one_leader_per_term(view, step.node, *term, seen)?;
                 }
-                Effect::Send { to, message: Message { term, body: Body::Voted { granted: true } } } => {
+                Effect::Send { to, message: Message { term, body: Body::Voted { granted: true }, .. } } => {
                     one_vote_per_term(step.node, *term, *to, seen)?;
                 }
-                Effect::Send { message: Message { term, body: Body::Vote { .. } }, .. } => {
+                Effect::Send { message: Message { term, body: Body::Vote { .. }, .. }, .. } => {
                     one_vote_per_term(step.node, *term, step.node, seen)?;
                 }
                 _ => {}

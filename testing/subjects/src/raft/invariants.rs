@@ -25,10 +25,9 @@ pub(super) fn all() -> Vec<Box<dyn Invariant<Cluster>>> {
     ]
 }
 
-/// Whether `holds` returns true for the disks of a quorum of this leader's voters. A node that has lost a
-/// disk always counts, because the lost disk may have qualified. Only the specification checks such nodes.
+/// Whether `holds` returns true for the disks of a quorum of this leader's voters.
 fn quorum_of_disks(view: &View<'_, Cluster>, leader: NodeId, holds: impl Fn(&Image) -> bool) -> bool {
-    let qualifies = |id| view.node(id).is_some_and(|node| holds(node.image()) || node.app().disks_lost > 0);
+    let qualifies = |id| view.node(id).is_some_and(|node| holds(node.image()));
     view.node(leader).and_then(Node::machine).is_some_and(|leader| has_quorum(leader, view, qualifies))
 }
 
@@ -60,11 +59,11 @@ impl Invariant<Cluster> for OneLeaderPerTerm {
 }
 
 /// A node votes for at most one candidate per term, including after restarts, and only after the vote is on
-/// disk (Raft §5.2). With a new disk, it may vote again.
+/// disk (Raft §5.2).
 #[derive(Default)]
 struct OneVotePerTerm(
-    /// The candidate that a node has voted for, by voter, number of its lost disks, and term.
-    LiteMap<(NodeId, u32, Term), NodeId>,
+    /// The candidate that a node has voted for, by voter and term.
+    LiteMap<(NodeId, Term), NodeId>,
 );
 
 impl Invariant<Cluster> for OneVotePerTerm {
@@ -74,15 +73,14 @@ impl Invariant<Cluster> for OneVotePerTerm {
 
     fn after(&mut self, view: &View<'_, Cluster>, step: &Step<'_, Cluster>) -> Result<(), String> {
         for effect in step.effects {
-            let Effect::Send { to, message: Message { term, body } } = effect else { continue };
+            let Effect::Send { to, message: Message { term, body, .. } } = effect else { continue };
             let candidate = match body {
                 Body::Voted { granted: true } => *to,
                 Body::Vote { .. } => step.node,
                 _ => continue,
             };
 
-            let disks_lost = view.node(step.node).map_or(0, |node| node.app().disks_lost);
-            let first = *self.0.entry((step.node, disks_lost, *term)).or_insert(candidate);
+            let first = *self.0.entry((step.node, *term)).or_insert(candidate);
             if first != candidate {
                 return Err(format!("{} votes for {first} and {candidate} in term {term}", step.node));
             }

@@ -13,7 +13,6 @@ pub(super) mod leases;
 mod marks;
 #[path = "reads.rs"]
 mod reads;
-mod rejoin;
 
 use quorate_machine::{NodeId, Rng};
 use quorate_quorum::Voters;
@@ -22,7 +21,6 @@ use quorate_sim::{Invariant, Plan, View};
 
 pub use self::cluster::Service;
 use self::cluster::{Protocol, adaptive::Stage};
-pub(super) use self::rejoin::image_after_loss;
 use super::cluster::Protocol as _;
 use crate::{
     plans::ELECTION_TIMEOUT,
@@ -96,8 +94,15 @@ const fn has_one_contact(id: NodeId, plan: &Plan) -> bool {
 fn informed<'a>(view: &View<'a, Cluster>) -> impl Iterator<Item = &'a RaftNode> {
     let up = view.nodes().iter().filter_map(|node| Some((node.id(), node.machine()?)));
     up.filter(|(id, member)| id.0 <= INITIAL_MEMBERS || member.members().at() > Index::ZERO)
-        .filter(|(_, member)| !member.is_rejoining())
         .map(|(_, member)| member)
+}
+
+pub(super) fn config(id: NodeId, plan: &Plan, applied: Index) -> Config {
+    Cluster.configure(id, plan, applied)
+}
+
+pub(super) fn adapt_plan(plan: &mut Plan) {
+    Cluster.adapt_plan(plan);
 }
 
 impl Protocol for Cluster {
@@ -134,8 +139,7 @@ impl Protocol for Cluster {
     fn deciding_voters(&self, view: &View<'_, Self>) -> Option<Voters> {
         let core = view.core();
         let up = || informed(view);
-        let can_decide =
-            |voters: &Voters| voters.has_quorum(|id| core.contains(id) && !self.is_rejoining(view, id));
+        let can_decide = |voters: &Voters| voters.has_quorum(|id| core.contains(id));
         // A removed leader may keep an uncommitted membership forever, at a higher index than the real one.
         let latest = up().max_by_key(|member| (member.status().last.term, member.members().at()))?;
         up().all(|member| can_decide(member.members().voters())).then(|| latest.members().voters().clone())
@@ -221,11 +225,7 @@ impl Protocol for Cluster {
         leader.members().learners().iter().copied().collect()
     }
 
-    fn image_after_loss(&self, stamp: u64) -> Option<Image> {
-        Some(image_after_loss(stamp))
-    }
-
-    fn is_rejoining(&self, view: &View<'_, Self>, id: NodeId) -> bool {
-        view.node(id).and_then(|node| node.machine()).is_some_and(RaftNode::is_rejoining)
+    fn first_image(&self, id: NodeId, plan: &Plan) -> Image {
+        super::founded_image(id, INITIAL_MEMBERS.min(plan.nodes.into()))
     }
 }

@@ -6,7 +6,7 @@ use litemap::LiteMap;
 use quickcheck::Gen;
 use quorate_machine::{Effect, EffectOf, NodeId, Rng, Tag, Time};
 use quorate_raft::{
-    Index, Members, Message, Refusal,
+    Image, Index, Members, Message, Refusal,
     node::{Builder, Change, Command, Event, RaftNode},
 };
 use quorate_sim::{
@@ -109,11 +109,15 @@ impl Subject for Cluster {
         let initial = (1..=u64::from(plan.nodes.min(3))).map(NodeId).map(|id| (id, address(id)));
         let mut pick = crate::plans::limits(plan);
         let builder = Builder::new(id, initial).expect("distinct ids").election_timeout(ELECTION_TIMEOUT);
-        let builder = builder.max_message_bytes(pick(&[300, 4_000])).lease_reads(leases::are_used(plan));
+        let builder = builder.max_message_bytes(pick(&[320, 4_000])).lease_reads(leases::are_used(plan));
         builder.configure(|config| {
             config.log_bytes_max = pick(&[600, 2_000]);
             config.log_keep_entries = 2;
         })
+    }
+
+    fn first_image(&self, id: NodeId, plan: &Plan) -> Image {
+        super::image_with_wals(id, plan.nodes.min(3).into(), |_| super::SHARED_WAL)
     }
 
     fn app(&self, _: NodeId, _: &Plan) -> Recorder {
@@ -229,7 +233,7 @@ impl Subject for Cluster {
 
 impl Scripted for Cluster {
     fn message(&self, g: &mut Gen, near: &RaftNode) -> Message {
-        draw::message(g, Scene::of(near))
+        if below(g, 8) == 0 { draw::hello(g, Scene::of(near)) } else { draw::message(g, Scene::of(near)) }
     }
 
     fn plausible_command(&self, g: &mut Gen, near: &RaftNode) -> Command {
@@ -245,6 +249,7 @@ impl Scripted for Cluster {
         match below(g, 8) {
             0 => Command::ChangeMembership((0..below(g, 4)).map(|_| change(g)).collect()),
             1 => Command::TransferLeadership((below(g, 2) == 0).then(|| some_node(g, 5))),
+            2 if below(g, 2) == 0 => Command::NewCluster,
             2 => Command::Campaign,
             _ => draw::command(g, Scene::of(near)),
         }
@@ -299,8 +304,9 @@ impl Invariant<Cluster> for RemovalsAreReported {
         *now = step.local.max(*now);
 
         let Recorder { membership, applied, is_removed, .. } = node.app();
-        let was_member =
-            membership.as_ref().is_some_and(|members| members.addresses().contains_key(&step.node));
+        let was_member = membership
+            .as_ref()
+            .is_some_and(|members| members.wal(step.node) == Some(raft.identity().own.wal));
         let has_applied_all = *applied == raft.status().committed;
         if !was_member || !has_applied_all || !raft.knows_own_removal() || raft.leader().is_some() {
             self.known_since.remove(&step.node);

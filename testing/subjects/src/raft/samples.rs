@@ -2,10 +2,23 @@
 
 use bytes::Bytes;
 use quorate_machine::NodeId;
-use quorate_raft::{Batches, Body, Chunk, Entries, Entry, Index, LogId, Message, Payload, Record, Term};
+use quorate_raft::{
+    Batches, Body, Chunk, ClusterId, Entries, Entry, Envelope, Hello, Identity, Index, LogId, Message,
+    Payload, Peer, Record, Stage, Standing, Term, WalId,
+};
 
 const LAST: LogId = LogId { term: Term(3), index: Index(300) };
 const INDEX: Index = Index(7);
+const CLUSTER: ClusterId = ClusterId(0x0102_0304_0506_0708);
+const OWN: Peer = Peer { node: NodeId(3), wal: WalId(0x1112_1314_1516_1718) };
+const HELLO: Hello = Hello {
+    wal: OWN.wal,
+    stage: Stage::Pledged,
+    cluster: CLUSTER,
+    list: 5,
+    is_request: true,
+    standing: Standing::OtherWal,
+};
 
 pub fn messages() -> impl Iterator<Item = (&'static str, Message)> {
     let bodies = [
@@ -34,14 +47,19 @@ pub fn messages() -> impl Iterator<Item = (&'static str, Message)> {
         ("timeout now", Body::TimeoutNow),
         ("not appended", Body::NotAppended { incarnation: 1, batches: Batches::After(2) }),
         ("removed", Body::Removed { at: INDEX }),
-        ("request barrier", Body::RequestBarrier { nonce: 1 }),
-        ("barrier committed", Body::BarrierCommitted { nonce: 1, index: INDEX }),
         ("missing range", Body::MissingRange { after: INDEX, upto: LAST.index }),
         ("rejected with ranges", Body::RejectedWithRanges { prev: INDEX, hint: LAST, round: 5 }),
+        ("hello", Body::Hello(HELLO)),
         ("query support", Body::QuerySupport),
         ("report support", Body::ReportSupport { queries_back: true }),
     ];
-    bodies.into_iter().map(|(name, body)| (name, Message { term: Term(9), body }))
+    let plain = bodies
+        .into_iter()
+        .map(|(name, body)| (name, Message { envelope: Envelope::ZERO, term: Term(9), body }));
+
+    let envelope = Envelope { cluster: CLUSTER, from: OWN.wal, to: WalId(2) };
+    let addressed = [("addressed nudge", Body::Nudge), ("addressed removed", Body::Removed { at: INDEX })];
+    plain.chain(addressed.map(|(name, body)| (name, Message { envelope, term: Term(9), body })))
 }
 
 pub fn records() -> impl Iterator<Item = (&'static str, Record)> {
@@ -51,6 +69,15 @@ pub fn records() -> impl Iterator<Item = (&'static str, Record)> {
         ("append", Record::Append { first: INDEX, entries: entries(), committed: INDEX }),
         ("part", Record::Part { last: LAST, part: 1, bytes: Chunk::from_stored(Bytes::from_static(b"xy")) }),
         ("snapshot", Record::Snapshot { last: LAST, parts: 2, base: LAST, keep: true }),
+        (
+            "identity",
+            Record::Identity(Identity {
+                own: OWN,
+                stage: Stage::Admitted,
+                cluster: CLUSTER,
+                initial: vec![OWN],
+            }),
+        ),
     ];
     records.into_iter()
 }

@@ -4,7 +4,7 @@
 mod common;
 
 use quorate_quorum::Voters;
-use quorate_raft::{Body, Config, Event, Message, Record, Refusal, Rejected, Term};
+use quorate_raft::{Body, Config, Event, Message, Record, Refusal, Rejected, Term, Waiting};
 use quorate_sim::laws::Names;
 
 use super::Cluster;
@@ -33,13 +33,29 @@ fn names() -> Option<Names<Cluster>> {
         event: |event, by| {
             if let Event::Role { leader: Some(id), .. }
             | Event::Rejected {
-                error: Rejected { reason: Refusal::NotAMember { node: id }, .. }, ..
+                error:
+                    Rejected {
+                        reason:
+                            Refusal::NotAMember { node: id }
+                            | Refusal::Waiting(Waiting::OtherCluster { node: id, .. }),
+                        ..
+                    },
+                ..
             } = event
             {
                 by.rename(id);
             }
         },
-        image: |image, by| image.vote = image.vote.map(|id| by.of(id)),
+        image: |image, by| {
+            image.vote = image.vote.map(|id| by.of(id));
+            if let Some(identity) = &mut image.identity {
+                by.rename(&mut identity.own.node);
+                for member in &mut identity.initial {
+                    by.rename(&mut member.node);
+                }
+                identity.initial.sort_unstable();
+            }
+        },
         ..Names::default()
     })
 }

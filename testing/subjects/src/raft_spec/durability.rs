@@ -4,14 +4,14 @@
 //! A message that needs nothing on disk can carry a term that its sender then loses. It may raise the receiver's
 //! term, but it does not prove that the sender has left an earlier one.
 
-use quorate_raft::{Body, Message};
+use quorate_raft::{Body, ClusterId, Message, Stage, WalId};
 
 use super::{Checked, Output, Spec, Step, elections::has_vote, rule};
 
 impl Spec {
     #[expect(clippy::match_same_arms, reason = "each kind of message has its own reason")]
     pub(super) fn durability_output(&self, step: &Step<'_>, output: &Output<'_>) -> Checked {
-        let Output::Send(to, &Message { term, ref body }) = *output else { return Ok(()) };
+        let Output::Send(to, &Message { term, ref body, .. }) = *output else { return Ok(()) };
         let disk = step.disk;
 
         // With its own vote on disk, no later process of this node leads the term. So nothing that a leader
@@ -29,7 +29,7 @@ impl Spec {
             // A pre-vote binds neither node. A late one costs an election at most.
             Body::PreVote { .. } | Body::PreVoted { .. } => Ok(()),
             Body::Vote { .. } => vote(step.status.id),
-            Body::Voted { granted: true } => vote(to),
+            Body::Voted { granted: true } => vote(to.node),
             // A denial can only make an election fail.
             Body::Voted { granted: false } => Ok(()),
 
@@ -56,10 +56,16 @@ impl Spec {
             // These need no record of their own: a crash ends the leadership too.
             Body::SteppedDown | Body::TimeoutNow | Body::NotAppended { .. } => as_leader,
             Body::Removed { at } => commit(at),
-            Body::RequestBarrier { nonce } => {
-                rule("a request for a barrier has the nonce that is on disk", nonce == disk.incarnation)
+            // Others put this WAL into a pledge or a membership, and count on its own pledge.
+            Body::Hello(hello) => {
+                let unrecorded = (WalId::ZERO, Stage::Admitted, ClusterId::ZERO);
+                let on_disk =
+                    disk.identity.as_ref().map_or(unrecorded, |it| (it.own.wal, it.stage, it.cluster));
+                rule(
+                    "an identity is on disk before it is sent",
+                    (hello.wal, hello.stage, hello.cluster) == on_disk,
+                )
             }
-            Body::BarrierCommitted { index, .. } => as_leader.and(commit(index)),
             // It only causes a retransmission.
             Body::MissingRange { .. } => Ok(()),
 

@@ -4,8 +4,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use quorate_machine::NodeId;
-use quorate_raft::{Entries, Index, LogId, Members, Payload, Term};
+use quorate_raft::{Entries, Index, LogId, Members, Payload, Peer, Term};
 
 #[derive(Default)]
 pub(super) struct Logs {
@@ -14,7 +13,7 @@ pub(super) struct Logs {
 
 /// What the leader of one term has done.
 pub(super) struct Branch {
-    pub(super) leader: NodeId,
+    pub(super) leader: Peer,
     /// Its log when it was elected. The branch forks from the tree there.
     pub(super) base: LogId,
     /// The index of its last entry.
@@ -28,7 +27,7 @@ pub(super) struct Branch {
 }
 
 impl Logs {
-    pub(super) fn begin_term(&mut self, term: Term, leader: NodeId, base: LogId) {
+    pub(super) fn begin_term(&mut self, term: Term, leader: Peer, base: LogId) {
         let memberships = self.members(base).cloned().into_iter().collect();
         let last = base.index;
         let committed = LogId::ZERO;
@@ -97,6 +96,12 @@ impl Logs {
     /// The last membership in a log, if it has one.
     pub(super) fn members(&self, log: LogId) -> Option<&Members> {
         self.terms.get(&log.term)?.memberships.iter().rfind(|members| members.at() <= log.index)
+    }
+
+    /// Whether any leader has appended a membership with this WAL.
+    pub(super) fn names(&self, peer: Peer) -> bool {
+        let mut memberships = self.terms.values().flat_map(|branch| &branch.memberships);
+        memberships.any(|members| members.wal(peer.node) == Some(peer.wal))
     }
 
     fn payload(&self, id: LogId) -> Option<&Payload> {

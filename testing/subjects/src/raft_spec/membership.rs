@@ -2,7 +2,7 @@
 //! majority of the new ones.
 
 use quorate_machine::{NodeId, Seed, Time};
-use quorate_raft::{Builder, Config, Image, Index, LogId, Members, Snapshot};
+use quorate_raft::{Builder, Config, Image, Index, LogId, Members, Snapshot, Stage};
 
 use super::{Checked, Node, Spec, Step, rule};
 
@@ -22,6 +22,8 @@ impl Spec {
 
         let is_last_committed = old.is_none_or(|old| old.at() <= committed.index);
         rule("a membership is committed before the next one is appended", is_last_committed)?;
+
+        self.name_wals(log, new, step)?;
 
         let before = self.voters(log);
         let after = new.voters();
@@ -43,7 +45,12 @@ impl Spec {
     pub(super) fn check_membership(&self, node: &mut Node, step: &Step<'_>) -> Checked {
         let own_id = step.status.id;
         let members = step.raft.members();
-        rule("a node uses the last membership in its log", self.is_membership_of(node.log, members, own_id))?;
+        let is_initial = self.member(LogId::ZERO, own_id) == Some(step.own)
+            && step.raft.identity().stage == Stage::Admitted;
+        rule(
+            "a node uses the last membership in its log",
+            self.is_membership_of(node.log, members, is_initial),
+        )?;
 
         let Some(snapshot) = &step.disk.snapshot else { return Ok(()) };
         let is_checked = snapshot.last == node.snapshot_on_disk;
@@ -54,16 +61,16 @@ impl Spec {
         node.snapshot_on_disk = snapshot.last;
         let is_right = self
             .members_in(snapshot, own_id)
-            .is_some_and(|stored| self.is_membership_of(snapshot.last, &stored, own_id));
+            .is_some_and(|stored| self.is_membership_of(snapshot.last, &stored, is_initial));
         rule("a snapshot has the membership as of its last entry", is_right)
     }
 
-    /// Whether `members` is the membership that `node` must use with this log.
-    fn is_membership_of(&self, log: LogId, members: &Members, node: NodeId) -> bool {
+    /// Whether `members` is the membership that a node must use with this log.
+    fn is_membership_of(&self, log: LogId, members: &Members, is_initial: bool) -> bool {
         match self.logs.members(log) {
             Some(last) => members == last,
             // A joining node knows only its contacts.
-            None if !self.initial_voters.contains(node) => members.at() == Index::ZERO,
+            None if !is_initial => members.at() == Index::ZERO,
             None => members.at() == Index::ZERO && *members.voters() == self.initial_voters,
         }
     }

@@ -18,8 +18,8 @@ pub(super) fn all() -> Vec<Box<dyn Invariant<Cluster>>> {
 struct NewVotersAreReady {
     /// The last index that a follower has acknowledged, by term and follower.
     acknowledged: LiteMap<(Term, NodeId), Index>,
-    /// The index of each node's latest membership entry, after its previous step.
-    members_at: LiteMap<NodeId, Index>,
+    /// The index of each node's latest membership entry after its previous step, and whether that is joint.
+    members_at: LiteMap<NodeId, (Index, bool)>,
 }
 
 impl Invariant<Cluster> for NewVotersAreReady {
@@ -29,8 +29,9 @@ impl Invariant<Cluster> for NewVotersAreReady {
 
     fn after(&mut self, view: &View<'_, Cluster>, step: &Step<'_, Cluster>) -> Result<(), String> {
         for effect in step.effects {
-            if let Effect::Send { message: Message { term, body: Body::Appended { matched, .. } }, .. } =
-                effect
+            if let Effect::Send {
+                message: Message { term, body: Body::Appended { matched, .. }, .. }, ..
+            } = effect
             {
                 let known = self.acknowledged.entry((*term, step.node)).or_default();
                 *known = (*known).max(*matched);
@@ -43,8 +44,9 @@ impl Invariant<Cluster> for NewVotersAreReady {
 
         // If this step enters joint consensus, the previous membership entry is the one that began the
         // change.
-        let begun = self.members_at.insert(step.node, at).unwrap_or(at);
-        if begun == at || !voters.is_joint() || member.role() != Role::Leader {
+        let (begun, was_joint) =
+            self.members_at.insert(step.node, (at, voters.is_joint())).unwrap_or((at, true));
+        if begun == at || was_joint || !voters.is_joint() || member.role() != Role::Leader {
             return Ok(());
         }
 

@@ -4,7 +4,7 @@ use core::time::Duration;
 
 use litemap::LiteMap;
 use quorate_machine::{Chance, Effect, EffectOf, Input, InputOf, Machine, NodeId, OutboxOf, Rng, Time};
-use quorate_raft::{Body, Message, RaftNode, Record, Status};
+use quorate_raft::{Body, Envelope, Message, RaftNode, Record, Status};
 use quorate_sim::{Fault, Invariant, Node, Plan, Step, StepKind, Trigger, View, Who};
 
 use super::Cluster;
@@ -154,10 +154,12 @@ fn would_vote(member: &RaftNode, now: Time) -> bool {
     let mut candidates =
         member.members().voters().ids().iter().filter(|voter| **voter != id && Some(**voter) != leader);
     let Some(&from) = candidates.next() else { return false };
+    let Some(wal) = member.members().wal(from) else { return false };
+    let envelope = Envelope { cluster: member.identity().cluster, from: wal, to: member.identity().own.wal };
 
     [term, term.next()].into_iter().any(|term| {
         let mut out = OutboxOf::<RaftNode>::new();
-        member.clone().receive(now, from, Message { term, body: Body::Vote { last } }, &mut out);
+        member.clone().receive(now, from, Message { envelope, term, body: Body::Vote { last } }, &mut out);
         out.drain().any(|effect| {
             matches!(effect, Effect::Persist { record: Record::Vote { vote: Some(_), .. }, .. })
         })

@@ -1,0 +1,122 @@
+//! A Raft cluster from its first start, with lost disks, wrong paths, and an operator who replaces them.
+
+#[path = "../cluster/wals.rs"]
+mod common;
+
+use quorate_machine::{Effect, EffectOf, NodeId, Rng};
+use quorate_quorum::Voters;
+use quorate_raft::{
+    Body, Builder as Setup, Change, Command, Config, Event, Identity, IgnoreReason, Image, Index, Message,
+    Peer, RaftNode as Log, Role, Stage, Waiting, WalId,
+};
+use quorate_sim::{Invariant, Marks, Plan};
+
+pub use self::common::{Cluster, plan};
+use super::members::{self, Service, adapt_plan, leases};
+use crate::{
+    plans::ELECTION_TIMEOUT,
+    raft_spec::{self, Report, Settings},
+};
+
+/// The subject whose clients only write and read.
+const fn fixed() -> super::Cluster {
+    super::Cluster
+}
+
+/// The subject whose settings allow membership changes.
+const fn changing() -> members::Cluster {
+    members::Cluster
+}
+
+fn setup(id: NodeId, list: &[NodeId], plan: &Plan, applied: Index) -> Setup {
+    let voters = Voters::majority(list.iter().copied()).expect("distinct ids");
+    Config { voters, ..members::config(id, plan, applied) }.into()
+}
+
+fn image_of_last_release() -> Image {
+    Image { incarnation: 1, ..Image::default() }
+}
+
+fn invariants() -> Vec<Box<dyn Invariant<Cluster>>> {
+    let settings = |plan: &Plan| Settings {
+        voters: u64::from(plan.nodes / 2 - 1),
+        leases: leases::are_used(plan).then_some(ELECTION_TIMEOUT),
+    };
+    vec![raft_spec::invariant::<Cluster>(settings, |raft| raft, |event| Report::of(event))]
+}
+
+/// The next step of the operator on this leader: remove a member that runs with another WAL, or else add a missing one.
+/// The fourth node is a learner.
+fn repair(leader: &Log, mut ids: impl Iterator<Item = NodeId>) -> Option<Command> {
+    let members = leader.members();
+    let target = members.target();
+    let remains = |id: NodeId| target.contains(&id) || members.learners().contains(&id);
+    if let Some(lost) =
+        leader.progress().find(|peer| peer.has_other_wal && !peer.is_responsive && remains(peer.id))
+    {
+        return Some(Command::ChangeMembership(vec![Change::Remove { id: lost.id }]));
+    }
+
+    // A removal that would leave no quorum does not end, until the operator takes it back or the quorum returns.
+    let is_lost = |id: NodeId| leader.progress().any(|peer| peer.id == id && !peer.is_responsive);
+    let id = ids.find(|id| !remains(*id) && !is_lost(*id))?;
+    let address = "".into();
+    let change =
+        if id == NodeId(4) { Change::AddLearner { id, address } } else { Change::AddVoter { id, address } };
+    Some(Command::ChangeMembership(vec![change]))
+}
+
+/// The operator removes a healthy node, or transfers the leadership.
+fn mistake(id: NodeId, rng: &mut Rng) -> Command {
+    if rng.below(2) == 0 {
+        Command::ChangeMembership(vec![Change::Remove { id }])
+    } else {
+        Command::TransferLeadership(None)
+    }
+}
+
+/// Whether these WALs are a quorum of the node's voters. `None` if it knows only its contacts.
+fn has_quorum(log: &Log, is_in: impl Fn(Peer) -> bool) -> Option<bool> {
+    let members = log.members();
+    let is_informed = members.voters().ids().iter().all(|voter| members.wal(*voter).is_some());
+    let counts = |node| members.wal(node).is_some_and(|wal| is_in(Peer { node, wal }));
+    (is_informed && log.identity().stage == Stage::Admitted).then(|| members.voters().has_quorum(counts))
+}
+
+fn is_settled_member(leader: &Log, peer: Peer) -> bool {
+    leader.are_members_settled() && leader.members().wal(peer.node) == Some(peer.wal)
+}
+
+/// Whether the message is rare, and binds its sender.
+const fn is_vote(message: &Message) -> bool {
+    match message.body {
+        Body::Vote { .. } | Body::Voted { granted: true } => true,
+        Body::Hello(hello) => !hello.is_request && matches!(hello.stage, Stage::Empty),
+        _ => false,
+    }
+}
+
+/// The cluster has the ids up to `count`.
+fn mark(log: &Log, effects: &[EffectOf<Log>], count: u64, marks: &mut Marks) {
+    let members = log.members();
+    for effect in effects {
+        match effect {
+            Effect::Send { to, message } if matches!(message.body, Body::Removed { .. }) => {
+                if members.wal(*to).is_some_and(|wal| wal != message.envelope.to) {
+                    marks.hit("a replaced WAL returns");
+                }
+            }
+            Effect::Emit(Event::Role { role: Role::Leader, .. }) => {
+                if (1..count).any(|id| !members.addresses().contains_key(&NodeId(id))) {
+                    marks.hit("a leader is elected between a removal and its addition");
+                }
+            }
+            _ => {}
+        }
+    }
+
+    let lost = log.last_ignored().filter(|ignored| ignored.reason == IgnoreReason::FromOtherWal);
+    if lost.is_some_and(|lost| log.role() == Role::Leader && members.joining().any(|id| id == lost.peer)) {
+        marks.hit("a change names a WAL that is lost meanwhile");
+    }
+}
