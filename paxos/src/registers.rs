@@ -16,6 +16,8 @@
 //! for id in ids {
 //!     lab.start(id, Config::new(id, Voters::majority(ids)?))?;
 //! }
+//! lab.submit(ids[0], Command::NewCluster); // once, at the first start
+//! assert!(matches!(lab.next_event(Duration::from_secs(1)), Some((_, Event::Done { .. }))));
 //!
 //! // The first process to ask becomes the owner.
 //! for (node, process) in [(ids[0], "process 7"), (ids[1], "process 8")] {
@@ -33,6 +35,7 @@
 #![doc = include_str!("../docs/registers.md")]
 
 mod acceptor;
+mod admission;
 mod attempt;
 mod command;
 mod config;
@@ -45,6 +48,8 @@ mod recover;
 mod state;
 mod status;
 mod step;
+#[cfg(feature = "serde")]
+mod wire;
 
 pub use self::{
     config::{Config, ConfigError},
@@ -55,3 +60,5 @@ pub use self::{
     state::Registers,
     status::{Counters, Status},
 };
+#[doc(inline)]
+pub use crate::shared::waiting::Waiting;

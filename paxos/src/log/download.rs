@@ -5,7 +5,7 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use bytes::Bytes;
-use quorate_machine::{Aside, NodeId, Time};
+use quorate_machine::{Aside, Time};
 
 use super::{
     catch_up::Request,
@@ -13,6 +13,7 @@ use super::{
     id::{Index, LogId},
     snapshot::Assembly,
 };
+use crate::shared::identity::Peer;
 
 /// What this node is fetching from others.
 #[derive(Clone, Debug, Default)]
@@ -22,10 +23,10 @@ pub(crate) struct Download {
     source: Option<Source>,
 }
 
-/// A snapshot that is being fetched. Always from one node, because others may have split theirs differently.
+/// A snapshot that is being fetched. Always from one node and WAL, because others may have split theirs differently.
 #[derive(Clone, Debug, Hash)]
 pub(crate) struct Partial {
-    from: NodeId,
+    from: Peer,
     last: LogId,
     /// When its first chunk arrived.
     since: Aside<Time>,
@@ -41,7 +42,7 @@ impl Partial {
         &self.held
     }
 
-    fn is_of(&self, from: NodeId, last: LogId) -> bool {
+    fn is_of(&self, from: Peer, last: LogId) -> bool {
         self.from == from && self.last == last
     }
 }
@@ -49,7 +50,7 @@ impl Partial {
 /// The latest request, which is not retransmitted before its response is overdue.
 #[derive(Clone, Copy, Debug)]
 struct Fetch {
-    to: NodeId,
+    to: Peer,
     request: Request,
     at: Time,
 }
@@ -58,7 +59,7 @@ struct Fetch {
 /// would resend the same data, or begin another snapshot.
 #[derive(Clone, Copy, Debug)]
 struct Source {
-    node: NodeId,
+    node: Peer,
     contact_at: Time,
     /// Until then, more of its responses are expected.
     busy_until: Time,
@@ -71,7 +72,7 @@ impl Download {
     }
 
     /// The node from which this one last received missing data.
-    pub(crate) fn source(&self) -> Option<NodeId> {
+    pub(crate) fn source(&self) -> Option<Peer> {
         self.source.map(|source| source.node)
     }
 
@@ -81,13 +82,13 @@ impl Download {
     }
 
     /// Whether `node` should replace a sender that has dropped a snapshot in mid-transfer.
-    pub(crate) fn prefers(&self, node: NodeId) -> bool {
+    pub(crate) fn prefers(&self, node: Peer) -> bool {
         self.partial.as_ref().is_some_and(|partial| partial.is_restarted && partial.from != node)
     }
 
     /// The sender of the incomplete snapshot, unless it has been unresponsive for two election timeouts and a
     /// quarter of the time that the transfer has taken.
-    pub(crate) fn snapshot_source(&self, now: Time, config: &Config) -> Option<NodeId> {
+    pub(crate) fn snapshot_source(&self, now: Time, config: &Config) -> Option<Peer> {
         let partial = self.partial.as_ref()?;
         let source = self.source.filter(|source| source.node == partial.from)?;
         let invested = source.contact_at.since(*partial.since);
@@ -97,7 +98,7 @@ impl Download {
 
     /// The node that has sent something new within the longest election timeout, unless another one is
     /// preferred.
-    pub(crate) fn recent_source(&self, now: Time, config: &Config) -> Option<NodeId> {
+    pub(crate) fn recent_source(&self, now: Time, config: &Config) -> Option<Peer> {
         let recent = config.election_timeout.saturating_mul(2);
         let is_reliable = self.partial.as_ref().is_none_or(|partial| !partial.is_restarted);
         let source = self.source?;
@@ -105,7 +106,7 @@ impl Download {
     }
 
     /// This node cannot accept more at the moment. That is not the source's fault, so it does not time out.
-    pub(crate) fn keep_source(&mut self, now: Time, node: NodeId) {
+    pub(crate) fn keep_source(&mut self, now: Time, node: Peer) {
         let Some(source) = &mut self.source else { return };
         if source.node == node {
             source.contact_at = now;
@@ -114,7 +115,7 @@ impl Download {
 
     /// `node` has sent a chunk or new entries. If `more` will follow, waits twice as long as this response
     /// took, so that a slow link is not filled with duplicates. Returns when that wait ends.
-    pub(crate) fn on_progress(&mut self, now: Time, node: NodeId, more: bool, config: &Config) -> Time {
+    pub(crate) fn on_progress(&mut self, now: Time, node: Peer, more: bool, config: &Config) -> Time {
         let before = self.source.filter(|source| source.node == node);
         let took = before.map_or(Duration::ZERO, |source| now.since(source.contact_at));
         let patience = took.clamp(config.heartbeat, config.election_timeout).saturating_mul(2);
@@ -125,32 +126,25 @@ impl Download {
     }
 
     /// Whether the same request was sent to this node, and its response is not overdue yet.
-    pub(crate) fn awaits(&self, now: Time, to: NodeId, request: Request, config: &Config) -> bool {
+    pub(crate) fn awaits(&self, now: Time, to: Peer, request: Request, config: &Config) -> bool {
         let Some(fetch) = self.fetch else { return false };
         let patience = config.heartbeat.saturating_mul(2);
         fetch.to == to && fetch.request == request && now < fetch.at + patience
     }
 
-    pub(crate) const fn on_requested(&mut self, now: Time, to: NodeId, request: Request) {
+    pub(crate) const fn on_requested(&mut self, now: Time, to: Peer, request: Request) {
         self.fetch = Some(Fetch { to, request, at: now });
     }
 
     /// The last entry of the incomplete snapshot and the number of its chunks, if `node` is its sender.
-    pub(crate) fn held_from(&self, node: NodeId) -> Option<(LogId, u32)> {
+    pub(crate) fn held_from(&self, node: Peer) -> Option<(LogId, u32)> {
         let partial = self.partial.as_ref()?;
         if partial.from == node { Some((partial.last, partial.held.count())) } else { None }
     }
 
     /// Whether a chunk of the snapshot up to `last` begins a transfer. An incomplete snapshot is replaced only if
     /// its sender has dropped a snapshot, or is unresponsive.
-    pub(crate) fn is_begun_by(
-        &self,
-        now: Time,
-        from: NodeId,
-        last: LogId,
-        part: u32,
-        config: &Config,
-    ) -> bool {
+    pub(crate) fn is_begun_by(&self, now: Time, from: Peer, last: LogId, part: u32, config: &Config) -> bool {
         let Some(partial) = &self.partial else { return true };
         if part != 0 || partial.is_of(from, last) {
             return false;
@@ -161,7 +155,7 @@ impl Download {
         has_dropped || self.snapshot_source(now, config).is_none()
     }
 
-    pub(crate) fn begin_snapshot(&mut self, now: Time, from: NodeId, last: LogId) {
+    pub(crate) fn begin_snapshot(&mut self, now: Time, from: Peer, last: LogId) {
         let since = Aside::new(now);
         let held = Assembly::new(Vec::new());
         let is_restarted = self.partial.as_ref().is_some_and(|partial| partial.from == from);
@@ -169,7 +163,7 @@ impl Download {
     }
 
     /// The chunks of the incomplete snapshot, if that is the one of `from` up to `last`.
-    pub(crate) fn chunks_of(&mut self, from: NodeId, last: LogId) -> Option<&mut Assembly> {
+    pub(crate) fn chunks_of(&mut self, from: Peer, last: LogId) -> Option<&mut Assembly> {
         let partial = self.partial.as_mut()?;
         if partial.is_of(from, last) { Some(&mut partial.held) } else { None }
     }

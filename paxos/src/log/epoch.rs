@@ -2,7 +2,7 @@
 
 use alloc::{sync::Arc, vec::Vec};
 
-use quorate_machine::{Aside, NodeId, OutboxOf, Time};
+use quorate_machine::{Aside, OutboxOf, Time};
 use quorate_quorum::Voters;
 
 use super::{
@@ -10,9 +10,11 @@ use super::{
     entry::Entry,
     event::Event,
     id::Index,
+    members::Members,
     message::Body,
     state::{Log, Slots, State},
 };
+use crate::shared::identity::Peer;
 
 /// A configuration: the voters that decide the entries after `since`, up to and including the entry that sets
 /// the next voters.
@@ -22,8 +24,8 @@ use super::{
 pub struct Epoch {
     /// The index of the entry that set these voters; 0 for the initial voters.
     pub since: Index,
-    /// The voters.
-    pub voters: Arc<Voters>,
+    /// The voters, with their write-ahead logs (WALs).
+    pub voters: Arc<Members>,
 }
 
 /// The known epochs: from the one in which the log begins, through the current one, to one that is proposed
@@ -40,8 +42,8 @@ pub(crate) struct Epochs {
 }
 
 impl Epochs {
-    /// The epochs of node `id`, whose log is committed up to `committed`, and begins in the epoch `first`.
-    pub(crate) fn recovered(id: NodeId, first: Epoch, slots: &Slots, committed: Index) -> Self {
+    /// The epochs of `own`, whose log is committed up to `committed`, and begins in the epoch `first`.
+    pub(crate) fn recovered(own: Peer, first: Epoch, slots: &Slots, committed: Index) -> Self {
         let mut epochs = Self {
             list: alloc::vec![first.clone()],
             current: first,
@@ -51,9 +53,18 @@ impl Epochs {
         };
 
         epochs.extend(slots.base().index.next(), slots.entries());
-        epochs.advance(id, committed);
+        epochs.advance(own, committed);
         epochs.durable = epochs.current.since;
         epochs
+    }
+
+    /// The cluster has just been created with this epoch. Until now, the node had only its configured list.
+    pub(crate) fn found(&mut self, own: Peer, first: Epoch) {
+        if self.current.is_initial() {
+            self.list[0] = first.clone();
+            self.current = first;
+            self.advance(own, Index::ZERO);
+        }
     }
 
     pub(crate) const fn current(&self) -> &Epoch {
@@ -66,7 +77,7 @@ impl Epochs {
         *self.own_slot
     }
 
-    /// Whether this node is one of the current voters.
+    /// Whether this node, with this WAL, is one of the current voters.
     #[inline]
     pub(crate) fn is_voter(&self) -> bool {
         self.own_slot.is_some()
@@ -134,15 +145,15 @@ impl Epochs {
         self.find_next();
     }
 
-    /// Advances node `id` to the epoch in effect after `committed`. Returns the epoch that this ends, if any.
-    fn advance(&mut self, id: NodeId, committed: Index) -> Option<Epoch> {
+    /// Advances `own` to the epoch in effect after `committed`. Returns the epoch that this ends, if any.
+    fn advance(&mut self, own: Peer, committed: Index) -> Option<Epoch> {
         let next = self.at(committed).clone();
         let mut ended = None;
         if next.since != self.current.since {
             ended = Some(core::mem::replace(&mut self.current, next));
         }
 
-        *self.own_slot = self.current.voters.slot_of(id);
+        *self.own_slot = self.current.voters.slot_of_peer(own);
         self.find_next();
         ended
     }
@@ -158,6 +169,18 @@ impl Log {
     /// [in doubt](crate::guide#wals-of-earlier-releases).
     pub fn voters(&self) -> &Voters {
         &self.epochs.current().voters
+    }
+
+    /// The current voters with their write-ahead logs (WALs). Before the first membership change, a joining node has
+    /// only its contacts here, with the id zero.
+    #[inline]
+    pub fn members(&self) -> &Members {
+        &self.epochs.current().voters
+    }
+
+    /// Whether `peer` is a current voter, with the WAL that the epoch names.
+    pub(crate) fn is_named(&self, peer: Peer) -> bool {
+        self.members().slot_of_peer(peer).is_some()
     }
 
     pub(crate) fn is_only_voter(&self) -> bool {
@@ -181,13 +204,14 @@ impl Log {
 
     #[cold]
     fn begin_epoch(&mut self, now: Time, out: &mut OutboxOf<Self>) {
-        let Some(ended) = self.epochs.advance(self.config.id, self.committed) else { return };
+        self.report_unknown_after(self.epochs.next, out);
+        let Some(ended) = self.epochs.advance(self.admission.own(), self.committed) else { return };
         let led = matches!(self.state, State::Leader(_));
         if led {
             // The old voters learn from their leader that the entry is committed. Any that miss this message
             // fetch it from the new voters.
-            for peer in ended.voters.ids().iter().filter(|peer| **peer != self.config.id) {
-                self.send_in(ended.since, *peer, Body::Commit, out);
+            for peer in ended.voters.peers().filter(|peer| peer.node != self.config.id) {
+                self.send_in(ended.since, peer, Body::Commit, out);
             }
         }
 

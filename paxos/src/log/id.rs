@@ -8,7 +8,8 @@ use crate::synod::Ballot;
 pub struct Index(pub u64);
 
 /// Identifies an entry. Two logs that both hold it are equal up to there, because a leader proposes only at
-/// the end of its log.
+/// the end of its log. The exception is an entry beyond the end of its epoch, which is never committed: if its leader
+/// is replaced under the same id, a later epoch can use that ballot again.
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct LogId {
@@ -102,7 +103,10 @@ mod tests {
     use quorate_quorum::Voters;
 
     use super::*;
-    use crate::log::{Body, Config, Epoch, Image, Log, Message};
+    use crate::{
+        identity::Envelope,
+        log::{Body, Chunk, Config, Epoch, Image, Log, Members, Message},
+    };
 
     #[test]
     fn a_received_snapshot_must_end_below_the_limit() {
@@ -111,11 +115,14 @@ mod tests {
 
         for (index, nonsense) in [(Index::SNAPSHOT_END.previous(), 0), (Index::SNAPSHOT_END, 1)] {
             let config = Config::new(NodeId(1), voters.clone());
-            let mut log = Log::recover(config, Image::default(), Seed::from_parts(1, 0), Time::ZERO).unwrap();
-            let epoch = Epoch { since: Index::ZERO, voters: voters.clone().into() };
-            let body =
-                Body::Part { last: LogId { ballot, index }, epoch, part: 0, parts: 2, bytes: "x".into() };
-            let message = Message { epoch: Index::ZERO, ballot, committed: index, body };
+            let image = Image { incarnation: 1, ..Image::default() };
+            let mut log = Log::recover(config, image, Seed::from_parts(1, 0), Time::ZERO).unwrap();
+            let epoch = Epoch { since: Index::ZERO, voters: Members::without_wal_ids(voters.clone()).into() };
+            let body = Body::Part(
+                Chunk { last: LogId { ballot, index }, epoch, part: 0, parts: 2, bytes: "x".into() }.into(),
+            );
+            let message =
+                Message { envelope: Envelope::ZERO, epoch: Index::ZERO, ballot, committed: index, body };
 
             log.receive(Time::ZERO, NodeId(2), message, &mut Outbox::new());
             assert_eq!(log.status().counters.nonsense, nonsense, "a snapshot up to {index}");

@@ -42,7 +42,7 @@ impl Log {
         assert!(self.committed <= last, "more is committed than the log holds");
         assert!(self.disk.log <= last, "the durable index is beyond the log");
         assert_eq!(self.leader == Some(self.config.id), matches!(self.state, State::Leader(_)));
-        assert_eq!(self.epochs.own_slot(), self.voters().slot_of(self.config.id));
+        assert_eq!(self.epochs.own_slot(), self.members().slot_of_peer(self.admission.own()));
 
         self.ballots.check();
         self.slots.check();
@@ -144,11 +144,11 @@ impl Log {
             let may_forward = follows && may_send && self.proposals.forwards.sent.is_none();
             assert!(!may_append && !may_forward, "a proposal waits without a reason");
         }
-        if may_send && self.reads.confirmed < self.reads.len() {
+        if may_send && self.epochs.is_voter() && self.reads.confirmed < self.reads.len() {
             let is_asking = self.reads.query.as_ref().is_some_and(|query| query.reads > 0);
             assert!(is_asking, "a read waits without a query");
         }
-        if !self.epochs.is_voter() && !self.config.joins {
+        if !self.epochs.is_voter() && self.was_initial_voter() {
             let unsent = self.proposals.queued.len() + self.proposals.readiness.len() + self.reads.len();
             assert_eq!(unsent, 0, "commands wait on a removed node");
         }

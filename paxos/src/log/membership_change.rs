@@ -2,7 +2,7 @@
 
 use core::hash::{Hash, Hasher};
 
-use quorate_machine::{NodeId, OutboxOf, Tag, Time};
+use quorate_machine::{OutboxOf, Tag, Time};
 use quorate_quorum::{Outcome, Tally};
 
 use super::{
@@ -12,7 +12,7 @@ use super::{
     state::Log,
 };
 use crate::{
-    shared::{backlog::Queued, timeout::Retry},
+    shared::{backlog::Queued, identity::Peer, timeout::Retry},
     synod::Ballot,
 };
 
@@ -46,7 +46,7 @@ impl Log {
 
         self.query_new_voters(at.index, out);
         if self.epochs.is_durable() {
-            self.count_new_voter(self.config.id, at.index, out);
+            self.count_new_voter(self.admission.own(), at.index, out);
         }
     }
 
@@ -56,14 +56,14 @@ impl Log {
     }
 
     /// A node has shown that it has durably recorded all epochs up to `epoch`.
-    pub(crate) fn count_new_voter(&mut self, node: NodeId, epoch: Index, out: &mut OutboxOf<Self>) {
+    pub(crate) fn count_new_voter(&mut self, peer: Peer, epoch: Index, out: &mut OutboxOf<Self>) {
         let Some(change) = &mut self.proposals.change else { return };
         if epoch < change.at.index {
             return;
         }
 
         let voters = &self.epochs.current().voters;
-        let counts = change.known_by.record(voters, node, true);
+        let counts = voters.slot_of_peer(peer).is_some() && change.known_by.record(voters, peer.node, true);
         if counts && change.known_by.outcome(voters) == Outcome::Won {
             self.report_change(out);
         }
@@ -96,7 +96,7 @@ impl Log {
     /// others may already have made it a voter.
     #[inline]
     pub(crate) fn is_removed(&self) -> bool {
-        !self.epochs.is_voter() && (self.ballots.promised() != Ballot::ZERO || !self.config.joins)
+        !self.epochs.is_voter() && (self.ballots.promised() != Ballot::ZERO || self.was_initial_voter())
     }
 
     /// Rejects the commands that a removed node has not sent: no leader or quorum will respond to it.

@@ -1,5 +1,10 @@
 //! What the WALs of earlier releases need.
 //!
+//! **A WAL without an identity** has the id zero, unless it is empty. Voters that all have that id keep the encoding of
+//! 0.1.13. Any others are encoded as a joint set without new voters, which that release rejects wherever it occurs.
+//! The list of its old voters has each node and then its WAL.
+//!
+//! The rest of this file is only for WALs with the id zero, since an identity has the initial voters of any other.
 //! Releases up to 0.1.0 stored a fetched snapshot with the contacts of the node that took it, in place of the initial
 //! voters. So a start must find out whether the stored voters are right, and record what it has found.
 //!
@@ -15,21 +20,30 @@
 
 use alloc::sync::Arc;
 
-use quorate_machine::OutboxOf;
+use quorate_machine::{NodeId, OutboxOf, Seed};
 
 use super::{
     config::Config,
     id::{Index, LogId},
     initial_voters::InitialVoters,
+    members::Members,
     record::{Image, Record},
     snapshot::Snapshot,
     state::Log,
 };
-use crate::synod::Ballot;
+use crate::{
+    shared::identity::{Identity, WalId},
+    synod::Ballot,
+};
 
 const FINDING_MASK: u64 = 0b11 << 62;
 const CONFIRMED: u64 = 0b01 << 62;
 const IN_DOUBT: u64 = 0b10 << 62;
+
+/// The identity of a WAL that has no record of one.
+pub(crate) fn assume_identity(image: &Image, id: NodeId, seed: &Seed) -> Identity {
+    if *image == Image::default() { Identity::empty(id, seed) } else { Identity::unrecorded(id) }
+}
 
 /// The number of the node's starts.
 pub(crate) const fn incarnation(image: &Image) -> u64 {
@@ -37,6 +51,11 @@ pub(crate) const fn incarnation(image: &Image) -> u64 {
 }
 
 impl Log {
+    #[inline]
+    pub(crate) fn has_wal_id(&self) -> bool {
+        self.admission.own().wal != WalId::ZERO
+    }
+
     pub(crate) const fn incarnation_record(&self) -> Record {
         let finding = match self.initial_voters {
             InitialVoters::Evident => 0,
@@ -51,9 +70,9 @@ impl Log {
     pub(crate) fn confirm_without_promise(&mut self) {
         let Some(snapshot) = self.snapshots.latest() else { return };
         let has_entries = snapshot.last != LogId::ZERO;
-        let agrees =
-            names_initial_voter(snapshot, &self.config) && *snapshot.epoch.voters == self.config.voters;
-        if has_entries && agrees && self.ballots.promised() == Ballot::ZERO {
+        let agrees = names_initial_voter(snapshot, &self.config)
+            && *snapshot.epoch.voters.voters() == self.config.voters;
+        if !self.has_wal_id() && has_entries && agrees && self.ballots.promised() == Ballot::ZERO {
             self.initial_voters = InitialVoters::Confirmed;
         }
     }
@@ -61,7 +80,7 @@ impl Log {
     /// The record of this snapshot follows, and replaces the one from which the node knows its initial voters. These
     /// records need no ticket, because a crash that loses them also loses the snapshot.
     pub(crate) fn keep_finding(&mut self, snapshot: &Snapshot, out: &mut OutboxOf<Self>) {
-        if !names_initial_voter(snapshot, &self.config) {
+        if self.has_wal_id() || !names_initial_voter(snapshot, &self.config) {
             return;
         }
 
@@ -93,7 +112,7 @@ pub(crate) fn find_initial_voters(image: &mut Image, config: &Config) -> Initial
     if !snapshot.epoch.voters.contains(config.id) {
         // Contacts would exclude a node that has voted among the initial voters.
         if has_voted_at_first {
-            snapshot.epoch.voters = Arc::new(config.voters.clone());
+            snapshot.epoch.voters = Arc::new(Members::without_wal_ids(config.voters.clone()));
         }
         return InitialVoters::Evident;
     }
@@ -103,14 +122,14 @@ pub(crate) fn find_initial_voters(image: &mut Image, config: &Config) -> Initial
 
     // Contacts would make a voter of a joining node.
     if !has_promised && !config.voters.contains(config.id) {
-        snapshot.epoch.voters = Arc::new(config.voters.clone());
+        snapshot.epoch.voters = Arc::new(Members::without_wal_ids(config.voters.clone()));
         return InitialVoters::Evident;
     }
 
     let is_doubtful = recorded == InitialVoters::InDoubt || is_ambiguous(snapshot);
     if !is_doubtful {
         InitialVoters::Evident
-    } else if *snapshot.epoch.voters == config.voters {
+    } else if *snapshot.epoch.voters.voters() == config.voters {
         InitialVoters::Confirmed
     } else {
         InitialVoters::InDoubt
@@ -138,5 +157,57 @@ pub(crate) fn base_after_initial_voters(image: &Image, recorded: LogId, keep: bo
 pub(crate) fn keep_initial_voters(before: Snapshot, snapshot: &mut Snapshot) {
     if before.last == LogId::ZERO && snapshot.epoch.is_initial() {
         snapshot.epoch = before.epoch;
+    }
+}
+
+#[cfg(feature = "serde")]
+mod encoding {
+    use alloc::vec::Vec;
+
+    use quorate_machine::NodeId;
+    use quorate_quorum::{QuorumError, Voters};
+    use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error as _};
+
+    use crate::{
+        log::members::Members,
+        shared::identity::{Peer, WalId},
+    };
+
+    #[derive(Serialize, Deserialize)]
+    #[serde(rename = "Voters", deny_unknown_fields)]
+    struct Encoded {
+        incoming: Vec<NodeId>,
+        #[serde(default)]
+        outgoing: Vec<NodeId>,
+    }
+
+    impl Serialize for Members {
+        fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+            if !self.has_wal_ids() {
+                return self.voters().serialize(serializer);
+            }
+            let outgoing = self.peers().flat_map(|peer| [peer.node, NodeId(peer.wal.0)]).collect();
+            Encoded { incoming: Vec::new(), outgoing }.serialize(serializer)
+        }
+    }
+
+    impl<'de> Deserialize<'de> for Members {
+        fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+            decode(Encoded::deserialize(deserializer)?).map_err(D::Error::custom)
+        }
+    }
+
+    fn decode(Encoded { incoming, outgoing }: Encoded) -> Result<Members, QuorumError> {
+        if incoming.is_empty() && outgoing.len() % 2 == 0 {
+            let pairs = outgoing.chunks_exact(2);
+            return Members::new(pairs.map(|pair| Peer { node: pair[0], wal: WalId(pair[1].0) }));
+        }
+
+        let voters = if outgoing.is_empty() {
+            Voters::majority(incoming)?
+        } else {
+            Voters::joint(outgoing, incoming)?
+        };
+        Ok(Members::without_wal_ids(voters))
     }
 }

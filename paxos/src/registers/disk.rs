@@ -5,14 +5,15 @@ use alloc::{
 use core::hash::{Hash, Hasher};
 
 use bytes::Bytes;
-use quorate_machine::{NodeId, OutboxOf, Ticket};
+use quorate_machine::{Aside, NodeId, OutboxOf, Tag, Ticket};
 
 use super::{
+    event::Event,
     message::{Answer, Body},
     record::{Image, Record},
     state::Registers,
 };
-use crate::shared::timeout::pop_front_if;
+use crate::shared::{identity::Identity, timeout::pop_front_if};
 
 /// The records that are not durable yet, and the responses that wait for them.
 #[derive(Clone, Debug, Default)]
@@ -25,13 +26,30 @@ pub(crate) struct Disk {
 
 #[derive(Clone, Debug, Hash)]
 enum Unsynced {
+    Identity,
+    /// The request with this tag.
+    NewCluster(Aside<Tag>),
     /// This node may use ballots up to this round.
     Rounds(u64),
     /// A promise or a vote, with at most one response for each node.
-    Register { key: Bytes, owed: Vec<(NodeId, Answer)> },
+    Register {
+        key: Bytes,
+        owed: Vec<(NodeId, Answer)>,
+    },
 }
 
 impl Registers {
+    pub(crate) fn persist_identity(&mut self, identity: Identity, out: &mut OutboxOf<Self>) {
+        let ticket = out.persist(Record::Identity(identity));
+        self.disk.unsynced.push_back((ticket, Unsynced::Identity));
+    }
+
+    /// Issues the record after which a request for a new cluster is done.
+    pub(crate) fn persist_request(&mut self, tag: Tag, out: &mut OutboxOf<Self>) {
+        let ticket = out.persist(Record::Identity(self.identity().clone()));
+        self.disk.unsynced.push_back((ticket, Unsynced::NewCluster(Aside::new(tag))));
+    }
+
     /// Issues the record that lets this incarnation use ballots up to the round `stored.rounds`.
     pub(crate) fn persist_rounds(&mut self, out: &mut OutboxOf<Self>) {
         let Image { incarnation: number, rounds, voters, .. } = self.stored;
@@ -74,6 +92,11 @@ impl Registers {
 
         while let Some(durable) = self.disk.next_covered(upto) {
             match durable {
+                Unsynced::Identity => {
+                    self.admission.on_durable(self.clock.latest());
+                    self.record_identity(out);
+                }
+                Unsynced::NewCluster(tag) => out.emit(Event::Done { tag: *tag }),
                 Unsynced::Rounds(rounds) => {
                     self.usable = rounds;
                     self.queues.wake_idle(self.clock.latest());
@@ -99,7 +122,7 @@ impl Disk {
         let at = self.unsynced.partition_point(|(ticket, _)| ticket < latest);
         match self.unsynced.get_mut(at)? {
             (_, Unsynced::Register { owed, .. }) => Some(owed),
-            (_, Unsynced::Rounds(_)) => None,
+            (_, Unsynced::Identity | Unsynced::NewCluster(_) | Unsynced::Rounds(_)) => None,
         }
     }
 

@@ -1,6 +1,9 @@
 use bytes::Bytes;
 
-use crate::synod::{Ballot, Vote};
+use crate::{
+    shared::{admission::Hello, envelope::Envelope},
+    synod::{Ballot, Vote},
+};
 
 /// What a register holds.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
@@ -17,8 +20,9 @@ pub struct Cell {
 
 /// A message between nodes about one register.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Message {
+    /// The cluster, and the write-ahead logs (WALs) of the sender and the receiver.
+    pub envelope: Envelope,
     /// The sender's [`Config::voters_hash`](super::Config::voters_hash).
     pub voters: u64,
     /// The register.
@@ -35,6 +39,8 @@ pub enum Body {
     Request(Request),
     /// From an acceptor to a proposer. Echoes the number of the request, because it may arrive late.
     Answer(Answer),
+    /// The identity of the sender's WAL, for a node whose WAL it does not know. Its message has no key and no envelope.
+    Hello(Hello),
 }
 
 /// A proposer's request to an acceptor.
@@ -100,7 +106,7 @@ impl Body {
     /// The highest round that the message names, and the register content that it carries.
     pub(crate) fn content(&self) -> (u64, Option<&Cell>) {
         match self {
-            Self::Request(Request::Read { .. }) => (0, None),
+            Self::Request(Request::Read { .. }) | Self::Hello(_) => (0, None),
             Self::Request(Request::Accept { ballot, cell }) => (ballot.round, Some(cell)),
             Self::Request(Request::Prepare { ballot })
             | Self::Answer(Answer::Accepted { ballot } | Answer::Outdated { promised: ballot, .. }) => {

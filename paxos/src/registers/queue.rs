@@ -44,9 +44,8 @@ impl Queues {
         self.by_key.get_mut(key).map(|queue| &mut queue.run)
     }
 
-    pub(crate) fn push(&mut self, call: Call, now: Time) {
+    pub(crate) fn push(&mut self, key: Bytes, call: Call, now: Time) {
         self.commands += 1;
-        let key = call.command.key().clone();
         match self.by_key.get_mut(&key) {
             Some(queue) => queue.waiting.push_back(call),
             None => self.insert(key, call, VecDeque::new(), now),

@@ -4,7 +4,10 @@ use bytes::Bytes;
 use thiserror::Error;
 
 use super::message::Cell;
-use crate::synod::{Acceptor, Ballot, Outdated, Vote};
+use crate::{
+    shared::identity::Identity,
+    synod::{Acceptor, Ballot, Outdated, Vote},
+};
 
 /// A record for the node's write-ahead log (WAL).
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -34,11 +37,15 @@ pub enum Record {
         /// The vote.
         vote: Vote<Cell>,
     },
+    /// Replaces [`Image::identity`].
+    Identity(Identity),
 }
 
 /// The state that results from replaying a WAL's records, from which a node recovers.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Image {
+    /// The id of this WAL, and its cluster. `None` if the WAL is empty, or 0.1.13 or an earlier release has begun it.
+    pub identity: Option<Identity>,
     /// How many times the node has started.
     pub incarnation: u64,
     /// No incarnation so far has used a ballot above this round.
@@ -74,6 +81,7 @@ pub enum RecordError {
 impl Image {
     pub(crate) fn absorb(&mut self, record: Record) -> Result<(), RecordError> {
         match record {
+            Record::Identity(identity) => self.identity = Some(identity),
             Record::Incarnation { number, rounds, voters } => {
                 if number < self.incarnation || rounds < self.rounds {
                     return Err(RecordError::Incarnation { number, rounds });
@@ -94,7 +102,7 @@ impl Image {
         Ok(())
     }
 
-    /// Calls `record` with records that add up to this image.
+    /// Calls `record` with records that add up to this image, except for the identity.
     pub(crate) fn describe(&self, record: &mut dyn FnMut(Record)) {
         let Self { incarnation: number, rounds, voters, .. } = *self;
         record(Record::Incarnation { number, rounds, voters });

@@ -31,12 +31,21 @@ impl Machine for Registers {
     }
 
     fn deadline(&self) -> Option<Time> {
-        self.starts_at.or_else(|| self.queues.agenda().deadline())
+        if self.starts_at.is_some() {
+            return self.starts_at;
+        }
+
+        let command_at = self.queues.agenda().deadline();
+        if self.admission.is_admitted() {
+            return command_at;
+        }
+        Some(command_at.unwrap_or(Time::MAX).min(self.admission.deadline()))
     }
 
     fn digest(&self, mut hasher: &mut dyn Hasher) {
         (self.starts_at.is_some(), self.usable, self.highest, self.sequence).hash(&mut hasher);
         self.stored.hash(&mut hasher);
+        self.admission.digest(hasher);
         self.disk.digest(hasher);
         self.queues.digest(hasher);
     }
@@ -44,8 +53,20 @@ impl Machine for Registers {
 
 impl Registers {
     fn on_message(&mut self, from: NodeId, message: Message, out: &mut OutboxOf<Self>) {
-        let Message { voters, key, body } = message;
-        if from == self.config.id || !self.config.voters.contains(from) || voters != self.voters {
+        let Message { envelope, voters, key, body } = message;
+        if from == self.config.id {
+            self.counters.strangers += 1;
+            return;
+        }
+        if let Body::Hello(hello) = body {
+            self.on_hello(from, hello, out);
+            return;
+        }
+
+        let is_for_this_wal =
+            self.admission.accepts(&envelope) || self.on_other_envelope(from, &envelope, out);
+        let is_from_voter = self.config.voters.contains(from) && envelope.from == self.wal_of(from);
+        if !is_for_this_wal || !is_from_voter || voters != self.voters {
             self.counters.strangers += 1;
             return;
         }
@@ -65,6 +86,7 @@ impl Registers {
             Body::Answer(answer) => self.on_answer(from, &key, answer, out),
             Body::Request(_) if self.disk.unsynced() >= self.config.unsynced_max => self.counters.busy += 1,
             Body::Request(request) => self.on_request(from, key, request, out),
+            Body::Hello(_) => {}
         }
     }
 
@@ -83,10 +105,8 @@ impl Registers {
     }
 
     fn on_wake(&mut self, now: Time, out: &mut OutboxOf<Self>) {
-        if self.starts_at.is_some() {
-            self.starts_at = None;
-            self.start(out);
-        }
+        self.start(out);
+        self.request_identities(now, out);
 
         // At `Time::MAX` nothing can be rescheduled for later, so the loop would not end.
         if now == Time::MAX {
@@ -100,24 +120,24 @@ impl Registers {
 
 #[cfg(test)]
 mod tests {
-    use quorate_machine::{Durable, Outbox};
+    use quorate_machine::{Durable, Outbox, Seed};
     use quorate_quorum::Voters;
 
     use super::*;
     use crate::{
+        identity::Envelope,
         registers::{Config, Image},
         synod::Ballot,
     };
-    use quorate_machine::Seed;
 
     #[test]
     fn a_round_may_be_ahead_up_to_the_limit() {
         for (round, leaps) in [(ROUNDS_AHEAD_MAX, 0), (ROUNDS_AHEAD_MAX + 1, 1)] {
             let config = Config::new(NodeId(1), Voters::majority([NodeId(1), NodeId(2)]).unwrap());
-            let mut node =
-                Registers::recover(config, Image::default(), Seed::from_parts(1, 0), Time::ZERO).unwrap();
+            let image = Image { incarnation: 1, voters: config.voters_hash(), ..Image::default() };
+            let mut node = Registers::recover(config, image, Seed::from_parts(1, 0), Time::ZERO).unwrap();
             let body = Body::Request(Request::Prepare { ballot: Ballot { round, node: NodeId(2) } });
-            let message = Message { voters: node.voters, key: "key".into(), body };
+            let message = Message { envelope: Envelope::ZERO, voters: node.voters, key: "key".into(), body };
 
             node.receive(Time::ZERO, NodeId(2), message, &mut Outbox::new());
             assert_eq!(node.counters.leaps, leaps, "round {round}");

@@ -33,6 +33,10 @@ pub enum Waiting {
     Addition,
     /// This node has an empty WAL, but its cluster knows its id with another one.
     Replacement,
+    /// This node has fetched the Paxos log, which names another WAL for its id.
+    OtherWal,
+    /// This node has an empty WAL, but its cluster exists, and has no membership change that could add it.
+    Excluded,
     /// So many voters run without their WALs that the others are no quorum.
     LostMajority,
     /// This node has no leader, and receives messages from another cluster than that of its WAL.
@@ -74,6 +78,14 @@ impl fmt::Display for Waiting {
             Self::Replacement => f.write_str(
                 "this node has an empty write-ahead log (WAL), but its cluster knows it with another one: correct the \
                  path, or, if that WAL is lost, remove this node and add it again",
+            ),
+            Self::OtherWal => f.write_str(
+                "the cluster knows this node with another write-ahead log (WAL): correct the path, or, if that WAL is \
+                 lost, remove this node and add it again",
+            ),
+            Self::Excluded => f.write_str(
+                "this node has an empty write-ahead log (WAL), and its cluster cannot replace a node: correct the path, \
+                 or, if the WAL is lost, leave this node down, and copy the data to a new cluster",
             ),
             Self::LostMajority => f.write_str(
                 "the cluster has no quorum, because too many voters run without their write-ahead logs (WALs): correct \
