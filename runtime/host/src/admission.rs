@@ -1,170 +1,281 @@
 //! Decides from the notices of the peers whether this node and each peer may take part in the cluster with their
-//! data directories. It uses no sockets, and files only through an [`Environment`], so it can be simulated.
+//! data directories. `docs/design/lost-data-directories.md` explains the rules.
 //!
-//! For the tests of this crate; not part of the public API.
+//! A state machine rejects a lost directory by itself if its write-ahead log (WAL) [has an id](Wal), and also another
+//! cluster if its own has one. The host checks only the rest.
 
-mod environment;
+mod files;
+mod leftover;
 mod trust;
+mod wal;
 
 use std::{
     collections::BTreeSet,
     io,
-    sync::{Arc, Mutex, PoisonError},
+    sync::{
+        Mutex, MutexGuard, PoisonError,
+        atomic::{AtomicBool, Ordering},
+    },
     time::Duration,
 };
 
+use quorate_journal::FolderId;
 use quorate_machine::NodeId;
+use tokio::sync::watch;
 
-pub(crate) use self::environment::System;
-pub use self::{environment::Environment, trust::Trust};
+use self::leftover::History;
+pub use self::wal::Wal;
+pub(crate) use self::{files::Files, trust::Trust};
 use crate::{
     FolderError,
     cluster::Cluster,
     peer_folders::{FolderIds, PeerFolders, Verdict},
-    rejoin::{Age, Relation},
-    transport::{Members, SourceList},
+    stored::Stamps,
+    transport::{Members, Notice, SourceList, Status},
 };
-pub use crate::{rejoin::Rejoin, transport::notice::Notice};
-pub use quorate_journal::FolderId;
 
 /// A node at its start.
 #[derive(Clone, Debug)]
-pub struct Settings {
-    /// The node's id.
-    pub node: NodeId,
+pub(crate) struct Settings {
+    pub(crate) node: NodeId,
     /// The id of its data directory.
-    pub folder: FolderId,
-    /// How many times that directory has been opened, including this time.
-    pub starts: u64,
+    pub(crate) folder: FolderId,
     /// The initial members, as this node lists them.
-    pub founders: BTreeSet<NodeId>,
-    /// Whether the node rejoins if its directory is empty.
-    pub rejoin: bool,
-    /// Whether the node never starts a new cluster.
-    pub no_bootstrap: bool,
+    pub(crate) founders: BTreeSet<NodeId>,
+    pub(crate) wal: Wal,
 }
 
 /// What a node knows about its cluster and about the data directories of its members.
 #[derive(Debug)]
-pub struct Admission {
-    pub(crate) cluster: Arc<Cluster>,
-    pub(crate) folders: Arc<PeerFolders>,
-    /// The part that concerns lost directories.
-    pub rejoin: Arc<Rejoin>,
-    /// Held while a notice is checked and stored, so that a new node cannot meet two clusters first.
-    checking: Mutex<()>,
+pub(crate) struct Admission {
+    node: NodeId,
+    founders: BTreeSet<NodeId>,
+    files: Files,
+    pub(crate) cluster: Cluster,
+    pub(crate) folders: PeerFolders,
+    /// Locked while a notice is checked and stored, so that a new node cannot meet two clusters first.
+    state: Mutex<State>,
+    /// This node's WAL. It also counts as changed when the stamps have, because the peers then need a new notice before the
+    /// next message.
+    wal: watch::Sender<Wal>,
+    lacks_members: AtomicBool,
+}
+
+#[derive(Debug)]
+struct State {
+    stamps: Stamps,
+    /// The connected peers that know this node by another directory, and that it knows by another one.
+    conflicting: BTreeSet<NodeId>,
 }
 
 impl Admission {
     /// Reads what earlier runs have stored.
-    ///
-    /// # Errors
-    /// If a file is corrupt, or cannot be read or written.
-    pub fn open(environment: Arc<dyn Environment>, settings: &Settings) -> Result<Self, FolderError> {
-        let cluster = Arc::new(Cluster::open(Arc::clone(&environment), settings)?);
-        let folders = Arc::new(PeerFolders::open(Arc::clone(&environment), settings)?);
-        let rejoin = Rejoin::open(environment, settings, Arc::clone(&cluster), Arc::clone(&folders))?;
-        Ok(Self { cluster, folders, rejoin: Arc::new(rejoin), checking: Mutex::new(()) })
+    pub(crate) fn open(files: Files, settings: Settings) -> Result<Self, FolderError> {
+        Ok(Self {
+            cluster: Cluster::open(files.clone(), &settings)?,
+            folders: PeerFolders::open(files.clone(), &settings)?,
+            state: Mutex::new(State { stamps: Stamps::read(&files)?, conflicting: BTreeSet::new() }),
+            wal: watch::Sender::new(settings.wal),
+            lacks_members: AtomicBool::new(false),
+            node: settings.node,
+            founders: settings.founders,
+            files,
+        })
+    }
+
+    pub(crate) fn wal(&self) -> Wal {
+        *self.wal.borrow()
+    }
+
+    pub(crate) fn set_wal(&self, wal: Wal) {
+        self.wal.send_replace(wal);
+    }
+
+    /// See [`Application::lacks_members`](crate::Application::lacks_members).
+    pub(crate) fn lacks_members(&self) -> bool {
+        self.lacks_members.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn set_lacks_members(&self, lacks_members: bool) {
+        self.lacks_members.store(lacks_members, Ordering::Relaxed);
+    }
+
+    /// Returns a receiver that sees a change when a peer needs a new notice before the next message.
+    pub(crate) fn subscribe(&self) -> watch::Receiver<Wal> {
+        self.wal.subscribe()
+    }
+
+    /// The incarnation for a handshake. With a stamp, it is above those of the lost directories.
+    pub(crate) fn incarnation(&self, starts: u64) -> u64 {
+        starts.saturating_add(self.lock().stamps.own.unwrap_or(0))
     }
 
     /// The notice for a peer, without a clock, a protocol and a version. `members` are the other nodes that this
     /// one knows.
-    pub fn notice_to(&self, peer: NodeId, members: Members) -> Notice {
-        // First, because a decision changes the other fields before it changes this one.
-        let status = self.rejoin.status(peer, &members);
+    pub(crate) fn notice_to(&self, peer: NodeId, members: Members) -> Notice {
+        let stamps = self.lock().stamps.clone();
         Notice {
             folder: self.folders.own(),
             known: self.folders.of(peer),
             clock: Duration::ZERO,
-            members,
-            cluster: if status.is_undecided { None } else { self.cluster.id() },
+            cluster: self.cluster.id(),
             shared: self.shared_folders(),
             rejected: self.folders.rejected(),
             protocol: Vec::new(),
             version: 0,
-            status,
+            status: Status { is_undecided: false, stamps, directories: self.folders.of_all(members.keys()) },
+            members,
             sources: SourceList::new(),
+            wal: self.wal(),
         }
     }
 
     /// The directory ids that a restored node shares. A notice must announce a change before the next message.
-    pub fn shared_folders(&self) -> FolderIds {
-        if self.cluster.is_restored() { self.folders.shared() } else { FolderIds::new() }
+    pub(crate) fn shared_folders(&self) -> FolderIds {
+        if self.cluster.compares_restores() { self.folders.shared() } else { FolderIds::new() }
     }
 
     /// Returns the trust in a peer after its notice. This blocks if the notice has something to store.
-    ///
-    /// # Errors
-    /// If that cannot be stored.
-    pub fn on_notice(&self, peer: NodeId, notice: &Notice) -> io::Result<Trust> {
-        let _checking = self.checking.lock().unwrap_or_else(PoisonError::into_inner);
-        self.rejoin.on_notice(peer, notice)?;
-        if self.rejoin.is_undecided() || notice.status.is_undecided {
+    pub(crate) fn on_notice(&self, peer: NodeId, notice: &Notice) -> io::Result<Trust> {
+        if notice.status.is_undecided {
             return Ok(Trust::Deferred);
         }
 
-        let relation = self.rejoin.relation(peer, notice);
-        if relation == Relation::Unknown {
-            return Ok(Trust::Unrelated);
+        match (self.wal().cluster(), notice.wal.cluster()) {
+            (Some(own), Some(other)) if own != other => {
+                self.cluster.reject(peer);
+                Ok(Trust::OtherCluster)
+            }
+            (Some(0), _) | (_, Some(0)) => self.compare_histories(peer, notice),
+            _ => {
+                self.cluster.accept(peer);
+                Ok(Trust::Accepted { stamp: None })
+            }
         }
-        if self.is_of_other_restore(peer, notice, relation)? {
-            return Ok(Trust::OtherRestore);
-        }
-
-        let is_same_cluster = self.cluster.on_report(peer, notice.cluster)?;
-        if !is_same_cluster {
-            return Ok(Trust::OtherCluster);
-        }
-        self.compare_directories(peer, notice)
     }
 
     /// Ends the trust in a directory that another peer has reported as replaced. Its next notice says why.
-    pub fn recheck(&self, peer: NodeId, trust: Trust) -> Trust {
+    pub(crate) fn recheck(&self, peer: NodeId, wal: Wal, trust: Trust) -> Trust {
         let Trust::Accepted { stamp } = trust else { return trust };
-        if self.rejoin.is_latest(peer, stamp) { trust } else { Trust::Deferred }
+        if wal.has_id() || self.lock().stamps.is_latest(peer, stamp) { trust } else { Trust::Deferred }
     }
 
     /// Forgets what a peer has reported on its connection.
-    pub fn on_disconnect(&self, peer: NodeId) {
-        self.cluster.on_disconnect(peer);
-        self.rejoin.on_disconnect(peer);
+    pub(crate) fn on_disconnect(&self, peer: NodeId) {
+        self.cluster.accept(peer);
+        self.lock().conflicting.remove(&peer);
     }
 
-    fn is_of_other_restore(&self, peer: NodeId, notice: &Notice, relation: Relation) -> io::Result<bool> {
-        let Self { cluster, folders, rejoin, .. } = self;
-        if !cluster.is_restored() || notice.cluster != cluster.id() {
-            return Ok(false);
+    /// The checks in a cluster without an id of its own, or between it and a node that waits.
+    fn compare_histories(&self, peer: NodeId, notice: &Notice) -> io::Result<Trust> {
+        let mut state = self.lock();
+        let is_known_by_other = self.is_known_by_other(&state.stamps, notice);
+        let knows_other = !notice.wal.has_id() && self.folders.of(peer).is_some_and(|id| id != notice.folder);
+        if is_known_by_other && knows_other {
+            state.conflicting.insert(peer);
         }
 
-        let stamped = if relation == Relation::Related { rejoin.stamped(notice) } else { BTreeSet::new() };
-        let verdict = folders.on_restored_report(peer, notice, &stamped)?;
-        Ok(verdict == Verdict::Rejected)
+        let is_related = self.is_related(&state.stamps, peer, notice);
+        if !is_related && !is_known_by_other {
+            // A node that waits learns the stamps from this one.
+            return Ok(if notice.wal == Wal::Waiting { Trust::Deferred } else { Trust::Unrelated });
+        }
+        if !self.cluster.on_report(peer, notice.cluster)? {
+            return Ok(Trust::OtherCluster);
+        }
+
+        let exempt = self.exempt_nodes(&state.stamps, peer, notice, is_related);
+        let is_of_same_backup = self.cluster.compares_restores() && notice.cluster == self.cluster.id();
+        if is_of_same_backup && self.folders.on_restored_report(peer, notice, &exempt)? == Verdict::Rejected {
+            return Ok(Trust::OtherRestore);
+        }
+
+        // No directory is stored for such a peer, so only what it knows of others shows its history. It stops no node.
+        if notice.wal.has_id() && (is_known_by_other || self.folders.contradicts(notice, &exempt)) {
+            return Ok(Trust::OtherBootstrap);
+        }
+        if is_known_by_other {
+            let Self { node, founders, folders, .. } = self;
+            let history = History { node: *node, founders, folders, conflicts: state.conflicting.len() };
+            return Ok(if history.excludes(peer, notice) {
+                Trust::OtherBootstrap
+            } else {
+                Trust::OwnIsOutdated
+            });
+        }
+        self.compare_directories(&mut state.stamps, peer, notice)
     }
 
-    /// Compares both directories with the known ones: by stamp if a node has rejoined, and otherwise by id.
-    fn compare_directories(&self, peer: NodeId, notice: &Notice) -> io::Result<Trust> {
-        let Self { folders, rejoin, .. } = self;
-        // This includes each conflicting peer, so only the stamps of related ones are merged.
-        let is_known_by_other = notice.known.is_some_and(|known| known != folders.own());
-        if is_known_by_other && rejoin.own_stamp().is_none() {
-            let is_leftover = rejoin.is_leftover(peer, notice);
-            return Ok(if is_leftover { Trust::OtherBootstrap } else { Trust::OwnIsOutdated });
+    /// Whether the peer knows this node by another directory, and neither a stamp nor the id of a WAL explains that.
+    fn is_known_by_other(&self, stamps: &Stamps, notice: &Notice) -> bool {
+        let is_other = notice.known.is_some_and(|known| known != self.folders.own());
+        is_other && stamps.own.is_none() && !self.wal().has_id()
+    }
+
+    /// Whether the peer's stamps apply to this node's cluster, or neither node has any. Those of another cluster with the
+    /// same initial members would let its nodes in, and stop those of this one.
+    fn is_related(&self, stamps: &Stamps, peer: NodeId, notice: &Notice) -> bool {
+        let reported = &notice.status.stamps;
+        if stamps.highest.is_empty() && reported.highest.is_empty() {
+            return true;
         }
 
-        match rejoin.merge(peer, &notice.status)? {
-            Age::OwnIsOutdated => return Ok(Trust::OwnIsOutdated),
-            Age::PeerIsOutdated => return Ok(Trust::PeerIsOutdated),
-            Age::Current => {}
+        let knows_peer = self.folders.of(peer) == Some(notice.folder);
+        let is_known_by_peer = notice.known == Some(self.folders.own());
+        // A new node belongs to the cluster that it meets first.
+        let is_new = self.folders.is_empty() && stamps.highest.is_empty();
+        let may_join = self.wal().has_id() || !reported.highest.contains_key(&self.node);
+        knows_peer || is_known_by_peer || stamps.overlap(reported) || (is_new && may_join)
+    }
+
+    /// The nodes whose directories are not compared by id, because they have a stamp or their WAL has an id.
+    fn exempt_nodes(
+        &self,
+        stamps: &Stamps,
+        peer: NodeId,
+        notice: &Notice,
+        is_related: bool,
+    ) -> BTreeSet<NodeId> {
+        let mut exempt = BTreeSet::new();
+        if is_related {
+            exempt.extend(stamps.highest.keys().chain(notice.status.stamps.highest.keys()));
+        }
+        if self.wal().has_id() {
+            exempt.insert(self.node);
+        }
+        if notice.wal.has_id() {
+            exempt.insert(peer);
+        }
+        exempt
+    }
+
+    /// Compares both directories with the known ones: by stamp if they have one, and otherwise by id.
+    fn compare_directories(&self, stamps: &mut Stamps, peer: NodeId, notice: &Notice) -> io::Result<Trust> {
+        if stamps.merge(&notice.status.stamps, &self.files)? {
+            self.wal.send_modify(|_| {});
+        }
+        if !self.wal().has_id() && !stamps.is_latest(self.node, stamps.own) {
+            return Ok(Trust::OwnIsOutdated);
+        }
+        if notice.wal.has_id() {
+            return Ok(Trust::Accepted { stamp: None });
         }
 
-        let stamp = notice.status.stamp;
+        let stamp = notice.status.stamps.own;
+        if !stamps.is_latest(peer, stamp) {
+            return Ok(Trust::PeerIsOutdated);
+        }
         if stamp.is_some() {
-            folders.replace(peer, notice.folder)?;
+            self.folders.replace(peer, notice.folder)?;
             return Ok(Trust::Accepted { stamp });
         }
-        match folders.on_report(peer, notice.folder)? {
+        match self.folders.on_report(peer, notice.folder)? {
             Verdict::Accepted => Ok(Trust::Accepted { stamp }),
             Verdict::Rejected => Ok(Trust::PeerIsOutdated),
         }
+    }
+
+    fn lock(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

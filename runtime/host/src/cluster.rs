@@ -1,16 +1,16 @@
 //! The cluster id, which is stored in the file `CLUSTER`. The name alone is not enough: two clusters get the
 //! same name if an operator bootstraps new nodes with a longer list instead of having them join. Messages
 //! between the two would destroy the data of one of them.
+//!
+//! A directory whose write-ahead log (WAL) [has an id](crate::Wal) needs this only if it joins a cluster of WALs without ids. It
+//! adopts the id of the first such cluster that it meets, in the file `JOINED`.
 
 use std::{
     collections::BTreeSet,
     hash::Hasher as _,
     io,
     path::Path,
-    sync::{
-        Arc, Mutex, MutexGuard, PoisonError,
-        atomic::{AtomicBool, Ordering},
-    },
+    sync::{Mutex, MutexGuard, PoisonError},
 };
 
 use quorate_journal::FolderId;
@@ -20,10 +20,13 @@ use tokio::sync::watch;
 
 use crate::{
     Folder, FolderError,
-    admission::{Environment, Settings},
+    admission::{Files, Settings},
 };
 
 const CLUSTER: &str = "CLUSTER";
+const JOINED: &str = "JOINED";
+/// The content of [`JOINED`] without an id.
+const NONE: &str = "none";
 /// The file with the directory's own id.
 const ID: &str = "ID";
 
@@ -33,14 +36,14 @@ pub(crate) type ClusterId = FolderId;
 /// The cluster that this node belongs to.
 #[derive(Debug)]
 pub(crate) struct Cluster {
-    environment: Arc<dyn Environment>,
-    /// `None` for a joining node that has not contacted a member yet, and for a directory of the first
+    files: Files,
+    /// `None` for a node that adopts the id and has not contacted a member yet, and for a directory of the first
     /// releases, which stored no cluster id.
     id: Mutex<Option<ClusterId>>,
-    /// Whether this node adopts the first id that a member reports.
-    is_joining: bool,
+    /// The file in which this node stores the first id that a member reports, if it adopts one.
+    adopts_in: Option<&'static str>,
     /// Whether this node is an initial member of a cluster that began [from data](begin_from).
-    is_restored: AtomicBool,
+    is_restored: bool,
     /// The id of a cluster with the same initial members that began without data.
     plain_id: ClusterId,
     /// Peers that belong to another cluster.
@@ -48,51 +51,59 @@ pub(crate) struct Cluster {
 }
 
 impl Cluster {
-    /// The initial members of a cluster compute the same id from their list.
-    pub(crate) fn open(environment: Arc<dyn Environment>, settings: &Settings) -> Result<Self, FolderError> {
-        let Settings { node, founders, starts, .. } = settings;
-        let is_joining = !founders.contains(node);
-        let id = match environment.read(CLUSTER)? {
-            Some(text) => {
-                let damaged = || FolderError::Damaged { path: environment.path(CLUSTER) };
-                Some(ClusterId::parse(text.trim()).ok_or_else(damaged)?)
-            }
-            None if *starts == 1 && !is_joining => {
-                let id = derive_id(founders, []);
-                let unwritable = |source| FolderError::Unwritable { path: environment.path(CLUSTER), source };
-                environment.write(CLUSTER, &text_of(id)).map_err(unwritable)?;
-                Some(id)
-            }
-            None => None,
-        };
+    /// At the first start of an initial member, stores the id that all of them compute from their list.
+    pub(crate) fn create(
+        folder: &Folder,
+        node: NodeId,
+        founders: &BTreeSet<NodeId>,
+    ) -> Result<(), FolderError> {
+        if folder.incarnation() > 1 || !founders.contains(&node) || folder.read_text(CLUSTER)?.is_some() {
+            return Ok(());
+        }
 
-        let plain_id = derive_id(founders, []);
-        let is_restored = !is_joining && id.is_some_and(|id| id != plain_id);
+        let unwritable = |source| FolderError::Unwritable { path: folder.path().join(CLUSTER), source };
+        begin_from(folder, founders, []).map_err(unwritable)
+    }
+
+    pub(crate) fn open(files: Files, settings: &Settings) -> Result<Self, FolderError> {
+        let is_joining = !settings.founders.contains(&settings.node);
+        let plain_id = derive_id(&settings.founders, []);
+        let mut id = read_id(&files, CLUSTER)?;
+        // With an id of its WAL, a node may list other members than at its first start.
+        let first_list = Folder::founders(&files.path(""))?.unwrap_or_else(|| settings.founders.clone());
+        let is_restored =
+            first_list.contains(&settings.node) && id.is_some_and(|id| id != derive_id(&first_list, []));
+        let mut adopts_in = is_joining.then_some(CLUSTER);
+
+        if settings.wal.has_id() {
+            if files.read(JOINED)?.is_none() {
+                let unwritable = |source| FolderError::Unwritable { path: files.path(JOINED), source };
+                files.write(JOINED, &format!("{NONE}\n")).map_err(unwritable)?;
+            }
+            id = read_id(&files, JOINED)?;
+            adopts_in = Some(JOINED);
+        }
         Ok(Self {
-            environment,
+            files,
             id: Mutex::new(id),
-            is_joining,
-            is_restored: AtomicBool::new(is_restored),
+            adopts_in,
+            is_restored,
             plain_id,
             foreign: watch::Sender::default(),
         })
     }
 
-    pub(crate) fn is_restored(&self) -> bool {
-        self.is_restored.load(Ordering::SeqCst)
+    pub(crate) const fn is_restored(&self) -> bool {
+        self.is_restored
     }
 
-    /// Gives a node with an empty directory the id of its cluster. This blocks if the id changes.
-    pub(crate) fn adopt(&self, adopted: ClusterId) -> io::Result<()> {
-        let mut id = self.lock_id();
-        if *id == Some(adopted) {
-            return Ok(());
+    /// Whether this node shares and compares the directories of the initial members. One whose WAL has an id may have
+    /// taken the place of a restored one.
+    pub(crate) fn compares_restores(&self) -> bool {
+        if self.adopts_in == Some(JOINED) {
+            return self.id().is_some_and(|id| id != self.plain_id);
         }
-
-        self.environment.write(CLUSTER, &text_of(adopted))?;
-        *id = Some(adopted);
-        self.is_restored.store(!self.is_joining && adopted != self.plain_id, Ordering::SeqCst);
-        Ok(())
+        self.is_restored
     }
 
     pub(crate) fn id(&self) -> Option<ClusterId> {
@@ -103,11 +114,9 @@ impl Cluster {
     /// blocks once.
     pub(crate) fn on_report(&self, peer: NodeId, peer_id: Option<ClusterId>) -> io::Result<bool> {
         let mut id = self.lock_id();
-        if self.is_joining && id.is_none() {
-            if let Some(peer_id) = peer_id {
-                self.environment.write(CLUSTER, &text_of(peer_id))?;
-                *id = Some(peer_id);
-            }
+        if let (Some(file), None, Some(peer_id)) = (self.adopts_in, *id, peer_id) {
+            self.files.write(file, &text_of(peer_id))?;
+            *id = Some(peer_id);
         }
 
         let is_foreign = match (*id, peer_id) {
@@ -117,7 +126,7 @@ impl Cluster {
         if is_foreign {
             self.reject(peer);
         } else {
-            self.foreign.send_if_modified(|foreign| foreign.remove(&peer));
+            self.accept(peer);
         }
         Ok(!is_foreign)
     }
@@ -127,8 +136,8 @@ impl Cluster {
         self.foreign.send_if_modified(|foreign| foreign.insert(peer));
     }
 
-    /// A peer has disconnected. It may come back with another directory.
-    pub(crate) fn on_disconnect(&self, peer: NodeId) {
+    /// Forgets that a peer belongs to another cluster. After it has disconnected, it may come back with another directory.
+    pub(crate) fn accept(&self, peer: NodeId) {
         self.foreign.send_if_modified(|foreign| foreign.remove(&peer));
     }
 
@@ -172,10 +181,30 @@ pub fn lacks_founders(data: &Path) -> Result<bool, FolderError> {
     Ok(data.join(ID).exists() && Folder::founders(data)?.is_none())
 }
 
-pub(crate) fn derive_id<'a>(
-    founders: &BTreeSet<NodeId>,
-    data: impl IntoIterator<Item = &'a [u8]>,
-) -> ClusterId {
+/// The initial members with which a node must start from this data directory, whichever it lists. `None` if the directory
+/// is new, or its write-ahead log has an id: the state machine has then recorded them. For `quorate-service` and
+/// `quorate-kv`; not part of the public API.
+///
+/// # Errors
+/// If the directory cannot be read.
+pub fn fixed_founders(data: &Path) -> Result<Option<BTreeSet<NodeId>>, FolderError> {
+    if has_wal_id(data) { Ok(None) } else { Folder::founders(data) }
+}
+
+/// Whether a host has found an id in the write-ahead log of this data directory.
+pub(crate) fn has_wal_id(data: &Path) -> bool {
+    data.join(JOINED).exists()
+}
+
+fn read_id(files: &Files, name: &str) -> Result<Option<ClusterId>, FolderError> {
+    let Some(text) = files.read(name)? else { return Ok(None) };
+    if name == JOINED && text.trim() == NONE {
+        return Ok(None);
+    }
+    ClusterId::parse(text.trim()).map(Some).ok_or_else(|| FolderError::Damaged { path: files.path(name) })
+}
+
+fn derive_id<'a>(founders: &BTreeSet<NodeId>, data: impl IntoIterator<Item = &'a [u8]>) -> ClusterId {
     let mut hasher = SipHasher24::new_with_key(b"quorate cluster\0");
     for node in founders {
         hasher.write(&node.0.to_le_bytes());

@@ -1,6 +1,5 @@
 //! Guides to topics that span several types.
 
-/// [Rejoining]: crate::guide::lost_data#rejoining
 #[doc = include_str!("../docs/design/how-it-works.md")]
 pub mod design {}
 

@@ -2,7 +2,7 @@
 //!
 //! A member that returns with an empty directory has forgotten its votes and the records that it has
 //! acknowledged. Together with a lagging node, it could elect a leader that lacks acknowledged writes. So the
-//! other members reject it, unless it [rejoins](crate::rejoin).
+//! other members reject it, unless its write-ahead log [has an id](crate::Wal). Such a directory is never stored here.
 //!
 //! Two restores from one backup have the same cluster id, so only these ids distinguish their nodes. Restored
 //! nodes therefore share the ids of all initial members. Otherwise a node that has contacted neither cluster
@@ -15,17 +15,15 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     fmt, io,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-    time::Duration,
+    sync::{Mutex, MutexGuard, PoisonError},
 };
 
 use quorate_journal::FolderId;
 use quorate_machine::NodeId;
-use tokio::time::Instant;
 
 use crate::{
     FolderError,
-    admission::{Environment, Settings},
+    admission::{Files, Settings},
     transport::Notice,
 };
 
@@ -45,29 +43,26 @@ pub(crate) enum Verdict {
 pub(crate) struct PeerFolders {
     node: NodeId,
     own: FolderId,
-    environment: Arc<dyn Environment>,
+    files: Files,
     known: Mutex<FolderIds>,
     /// The initial members. A restored cluster shares their ids.
     shared: BTreeSet<NodeId>,
     /// The latest directory of each peer that turned out to belong to another restore. Not stored: such a
     /// peer keeps connecting while it runs.
     rejected: Mutex<FolderIds>,
-    /// When each peer last reported the directory that it is known by.
-    confirmed_at: Mutex<BTreeMap<NodeId, Instant>>,
 }
 
 impl PeerFolders {
-    pub(crate) fn open(environment: Arc<dyn Environment>, settings: &Settings) -> Result<Self, FolderError> {
-        let text = environment.read(PEERS)?.unwrap_or_default();
-        let known = parse(&text).ok_or_else(|| FolderError::Damaged { path: environment.path(PEERS) })?;
+    pub(crate) fn open(files: Files, settings: &Settings) -> Result<Self, FolderError> {
+        let text = files.read(PEERS)?.unwrap_or_default();
+        let known = parse(&text).ok_or_else(|| FolderError::Damaged { path: files.path(PEERS) })?;
         Ok(Self {
             node: settings.node,
             own: settings.folder,
-            environment,
+            files,
             known: Mutex::new(known),
             shared: settings.founders.clone(),
             rejected: Mutex::default(),
-            confirmed_at: Mutex::default(),
         })
     }
 
@@ -105,15 +100,10 @@ impl PeerFolders {
         lock(&self.rejected).clone()
     }
 
-    /// The peer has reported the directory that it is known by.
-    pub(crate) fn confirm(&self, peer: NodeId) {
-        lock(&self.confirmed_at).insert(peer, Instant::now());
-    }
-
-    /// Whether the peer's directory is known, but has not been confirmed within `duration`.
-    pub(crate) fn is_missing(&self, peer: NodeId, duration: Duration) -> bool {
-        let at = lock(&self.confirmed_at).get(&peer).copied();
-        self.of(peer).is_some() && at.is_none_or(|at| at.elapsed() >= duration)
+    /// Whether the sender of `notice` knows a member that is not `exempt` by another directory than this node does.
+    pub(crate) fn contradicts(&self, notice: &Notice, exempt: &BTreeSet<NodeId>) -> bool {
+        let mut compared = notice.status.directories.iter().filter(|(node, _)| !exempt.contains(node));
+        compared.any(|(node, id)| self.of(*node).is_some_and(|known| known != *id))
     }
 
     /// Accepts a peer's directory id if it matches the stored one. The id of a new peer is stored first,
@@ -144,35 +134,27 @@ impl PeerFolders {
         Ok(())
     }
 
-    /// Stores these ids instead of the known ones, which blocks.
-    pub(crate) fn replace_all(&self, ids: FolderIds) -> io::Result<()> {
-        let mut known = lock(&self.known);
-        self.store(&ids)?;
-        *known = ids;
-        Ok(())
-    }
-
     /// Accepts a peer if it is of the same restore as this node: it knows no node, this one included, by
     /// another directory, and neither of the two has accepted a directory that the other has rejected. If so,
     /// its ids are stored, so the verdict on a node of another restore is final.
     ///
-    /// The `stamped` nodes have rejoined, so peers may know them by different directories.
+    /// Peers may know the `exempt` nodes by different directories.
     pub(crate) fn on_restored_report(
         &self,
         peer: NodeId,
         notice: &Notice,
-        stamped: &BTreeSet<NodeId>,
+        exempt: &BTreeSet<NodeId>,
     ) -> io::Result<Verdict> {
         let mut known = lock(&self.known);
         let mut merged = known.clone();
-        let agrees = self.merge_claims(&mut merged, peer, notice, stamped);
+        let agrees = self.merge_claims(&mut merged, peer, notice, exempt);
 
         let mut rejected = lock(&self.rejected);
         let is_disputed = contains_any(&merged, &rejected) || contains_any(&merged, &notice.rejected);
         if !agrees || is_disputed {
             // Rejecting a directory that was accepted before would turn this node against all its peers.
             let was_accepted = known.get(&peer) == Some(&notice.folder);
-            if !was_accepted {
+            if !was_accepted && !notice.wal.has_id() {
                 rejected.insert(peer, notice.folder);
             }
             return Ok(Verdict::Rejected);
@@ -191,20 +173,20 @@ impl PeerFolders {
         merged: &mut FolderIds,
         peer: NodeId,
         notice: &Notice,
-        stamped: &BTreeSet<NodeId>,
+        exempt: &BTreeSet<NodeId>,
     ) -> bool {
         for (node, id) in &notice.shared {
-            let is_compared = self.shared.contains(node) && !stamped.contains(node);
+            let is_compared = self.shared.contains(node) && !exempt.contains(node);
             if is_compared && !self.merge_claim(merged, *node, *id) {
                 return false;
             }
         }
-        if !stamped.contains(&peer) && !self.merge_claim(merged, peer, notice.folder) {
+        if !exempt.contains(&peer) && !self.merge_claim(merged, peer, notice.folder) {
             return false;
         }
 
         // The directory by which the peer knows this node.
-        stamped.contains(&self.node) || notice.known.is_none_or(|id| id == self.own)
+        exempt.contains(&self.node) || notice.known.is_none_or(|id| id == self.own)
     }
 
     /// Adds the id of another node to `merged`. Returns `false` if the node is known by a different one.
@@ -218,7 +200,7 @@ impl PeerFolders {
 
     fn store(&self, ids: &FolderIds) -> io::Result<()> {
         let lines: Vec<String> = ids.iter().map(|(peer, id)| format!("{} {id}\n", peer.0)).collect();
-        self.environment.write(PEERS, &lines.concat())
+        self.files.write(PEERS, &lines.concat())
     }
 }
 

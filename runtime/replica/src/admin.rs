@@ -1,8 +1,12 @@
-//! An operator's commands: leadership transfer, the check before a node is stopped, and log compaction.
+//! An operator's commands: a new cluster, the replacement of a lost write-ahead log (WAL), leadership transfer, the check
+//! before a node is stopped, and log compaction.
 
-use alloc::{collections::VecDeque, vec::Vec};
+use alloc::{
+    collections::{BTreeMap, VecDeque},
+    vec::Vec,
+};
 
-use quorate_machine::{NodeId, Tag, Time};
+use quorate_machine::{Input, NodeId, Tag, Time};
 use quorate_raft::{Command as RaftCommand, Index, Members, RaftNode, Refusal, Role};
 
 use crate::{
@@ -10,11 +14,15 @@ use crate::{
     compaction::deliverable,
     protocol::{Out, Protocol, earlier},
     ready::ReadyCheck,
+    replacement::{Lost, Replacements, Step},
 };
 
 /// The commands that have no outcome yet.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Admin {
+    /// The callers of [`Command::NewCluster`](crate::Command::NewCluster), by the tag of the command to Raft.
+    pub(crate) new_clusters: BTreeMap<Tag, Tag>,
+    pub(crate) replacements: Replacements,
     transfer: Option<Transfer>,
     /// In the order of their deadlines.
     checks: Vec<StopCheck>,
@@ -82,9 +90,8 @@ impl StopCheck {
             if id == status.id {
                 return status.durable >= self.last;
             }
-            // The match index of a rejoining node may be that of its lost WAL.
             let mut fresh = raft.progress().filter(|peer| peer.last_contact >= Some(self.since));
-            fresh.any(|peer| peer.id == id && peer.matched >= self.last && !peer.is_rejoining)
+            fresh.any(|peer| peer.id == id && peer.matched >= self.last)
         };
         if self.leaves_quorum(raft.members(), is_ready) {
             return Some(Ok(()));
@@ -126,6 +133,46 @@ fn outcome_event<R, A>(tag: Tag, outcome: Result<(), Failure>) -> Event<R, A> {
 }
 
 impl<S: Replicated, Q: Query<S::State>> Protocol<S, Q> {
+    pub(crate) fn on_new_cluster(&mut self, now: Time, tag: Tag, out: &mut Out<S, Q>) {
+        if self.admin.new_clusters.len() >= self.config.commands_max {
+            out.emit(Event::Failed { tag, failure: Failure::Busy });
+            return;
+        }
+
+        let number = self.next_number();
+        self.admin.new_clusters.insert(number, tag);
+        self.feed(now, Input::Submit { tag: number, command: RaftCommand::NewCluster }, out);
+    }
+
+    pub(crate) fn end_new_cluster(&mut self, number: Tag, outcome: Result<(), Failure>, out: &mut Out<S, Q>) {
+        if let Some(tag) = self.admin.new_clusters.remove(&number) {
+            out.emit(outcome_event(tag, outcome));
+        }
+    }
+
+    pub(crate) fn on_replace_wal(&mut self, now: Time, tag: Tag, lost: Lost, out: &mut Out<S, Q>) {
+        if self.admin.replacements.len() >= self.config.commands_max {
+            out.emit(Event::Failed { tag, failure: Failure::Busy });
+            return;
+        }
+
+        if let Err(failure) = self.admin.replacements.begin(now, tag, lost, &self.raft, &self.config.raft) {
+            out.emit(Event::Failed { tag, failure });
+        }
+    }
+
+    #[inline]
+    pub(crate) fn advance_replacements(&mut self, now: Time, out: &mut Out<S, Q>) {
+        while self.admin.replacements.deadline().is_some_and(|at| at <= now) {
+            let number = self.next_number();
+            match self.admin.replacements.next_step(now, number, &self.raft, &self.config.raft) {
+                Step::Submit(command) => self.feed(now, Input::Submit { tag: number, command }, out),
+                Step::End(tag, outcome) => out.emit(outcome_event(tag, outcome)),
+                Step::Wait => {}
+            }
+        }
+    }
+
     pub(crate) fn on_transfer(&mut self, now: Time, tag: Tag, to: Option<NodeId>, out: &mut Out<S, Q>) {
         let number = self.next_number();
         if self.admin.transfer.is_some() {

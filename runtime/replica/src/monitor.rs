@@ -20,8 +20,6 @@ pub struct Member {
     pub role: MemberRole,
     /// Its replication progress. Only the leader knows this, so it is `None` on all other nodes.
     pub progress: Option<MemberProgress>,
-    /// Whether it has lost its WAL and has not caught up. Only the leader and the member itself know this.
-    pub is_rejoining: bool,
 }
 
 /// The role of a [`Member`] in the membership.
@@ -53,6 +51,9 @@ pub struct MemberProgress {
     pub last_contact: Option<Duration>,
     /// Whether it is receiving a snapshot, because the entries that it needs are compacted.
     pub is_receiving_snapshot: bool,
+    /// Whether a process with its id reports another write-ahead log (WAL) than the one that the membership names. Its
+    /// path is wrong, its disk is lost, or it runs twice.
+    pub has_other_wal: bool,
 }
 
 impl MemberRole {
@@ -92,14 +93,6 @@ impl Member {
             let _ = writeln!(page, "quorate_member_info{{member=\"{id}\",role=\"{}\"}} 1", role.as_str());
         }
 
-        page.push_str(
-            "# HELP quorate_member_rejoining 1 while the member rejoins with a new data directory.\n",
-        );
-        page.push_str("# TYPE quorate_member_rejoining gauge\n");
-        for Self { id, is_rejoining, .. } in members {
-            let _ = writeln!(page, "quorate_member_rejoining{{member=\"{id}\"}} {}", u8::from(*is_rejoining));
-        }
-
         let mut gauge = |name: &str, help: &str, value: fn(MemberProgress) -> f64| {
             let _ = writeln!(page, "# HELP {name} {help}\n# TYPE {name} gauge");
             for Self { id, progress, .. } in members {
@@ -122,6 +115,11 @@ impl Member {
         gauge("quorate_member_receiving_snapshot", "1 while the member receives a snapshot.", |progress| {
             progress.is_receiving_snapshot.into()
         });
+        gauge(
+            "quorate_member_other_wal",
+            "1 while the member runs with another write-ahead log.",
+            |progress| progress.has_other_wal.into(),
+        );
         page
     }
 }
@@ -134,16 +132,8 @@ impl<S, Q> Protocol<S, Q> {
             address: String::from_utf8_lossy(address).into_owned(),
             role: MemberRole::of(*id, members),
             progress: self.progress_of(now, *id),
-            is_rejoining: self.is_rejoining(*id),
         };
         members.addresses().iter().map(member).collect()
-    }
-
-    fn is_rejoining(&self, id: NodeId) -> bool {
-        if id == self.config.raft.id {
-            return self.raft.is_rejoining();
-        }
-        self.raft.progress().any(|peer| peer.id == id && peer.is_rejoining)
     }
 
     fn progress_of(&self, now: Time, id: NodeId) -> Option<MemberProgress> {
@@ -169,6 +159,7 @@ impl<S, Q> Protocol<S, Q> {
             lag: status.committed.distance_from(matched),
             last_contact: contact_at.map(|at| now.since(at)),
             is_receiving_snapshot: (gets_chunks || gets_rows) && is_responsive,
+            has_other_wal: self.raft.progress().any(|peer| peer.id == id && peer.has_other_wal),
         })
     }
 

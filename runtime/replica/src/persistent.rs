@@ -55,7 +55,7 @@ pub use self::{
 };
 pub(crate) use self::{
     catch_up::CatchUp,
-    message::Body,
+    message::{Body, Source},
     sessions::Request,
     task::{Report, Task},
 };

@@ -4,7 +4,7 @@
 use core::time::Duration;
 
 use quorate_machine::{Input, NodeId, Tag, Time};
-use quorate_raft::Index;
+use quorate_raft::{Index, Waiting};
 use thiserror::Error;
 
 use crate::{
@@ -46,14 +46,9 @@ pub enum NotReady {
     /// It has not taken the check in time, or too many commands are pending.
     #[error("this node does not answer in time; it is overloaded, or waits for its disk")]
     Unresponsive,
-    /// It has started with an empty data directory, and does not take part in its cluster yet. For
-    /// `quorate-service`; not part of the public API.
-    #[doc(hidden)]
-    #[error("{why}")]
-    Rejoining {
-        /// What it waits for.
-        why: &'static str,
-    },
+    /// It has no leader, and an operator may have to act: see [`Failure::Waiting`].
+    #[error("{0}")]
+    Waiting(Waiting),
 }
 
 impl NotReady {
@@ -123,7 +118,7 @@ impl<S: Replicated, Q: Query<S::State>> Protocol<S, Q> {
         match self.raft.status().leader {
             Some(leader) => Ok(leader),
             None if self.raft.knows_own_removal() => Err(NotReady::NotAMember),
-            None => Err(NotReady::NoLeader),
+            None => Err(self.raft.waiting().map_or(NotReady::NoLeader, NotReady::Waiting)),
         }
     }
 

@@ -1,19 +1,25 @@
-//! Chooses which of Raft's ignored messages a driver logs.
+//! Chooses what a driver logs about Raft: ignored messages, and what the node waits for.
 
 use alloc::vec::Vec;
 use core::{mem::discriminant, time::Duration};
 
-use quorate_raft::{IgnoreReason, Ignored, RaftNode};
+use quorate_machine::Time;
+use quorate_raft::{IgnoreReason, Ignored, RaftNode, Waiting};
 
 /// How often a warning is repeated while its cause lasts.
 const REPEAT_AFTER: Duration = Duration::from_secs(60);
 /// The most warnings in that time, whatever their peers and reasons.
 const WARNINGS_MAX: usize = 16;
+/// How long a node waits for the same thing before that is logged. At its start, it has not heard its peers yet.
+const WAITING_MIN: Duration = Duration::from_secs(1);
 
 /// A rate limit for warnings, by peer and kind of reason.
 #[derive(Debug, Default)]
 pub struct Warnings {
     recent: Vec<Ignored>,
+    waiting: Option<Waiting>,
+    waiting_since: Time,
+    logged: Option<Waiting>,
 }
 
 impl Warnings {
@@ -35,5 +41,21 @@ impl Warnings {
 
         self.recent.push(ignored);
         Some(ignored)
+    }
+
+    /// What the node waits for, once per change. Call it in each turn.
+    #[inline]
+    pub fn next_waiting(&mut self, now: Time, raft: &RaftNode) -> Option<Waiting> {
+        let waiting = raft.waiting();
+        if waiting != self.waiting {
+            self.waiting = waiting;
+            self.waiting_since = now;
+        }
+        if waiting == self.logged || now.since(self.waiting_since) < WAITING_MIN {
+            return None;
+        }
+
+        self.logged = waiting;
+        waiting
     }
 }

@@ -23,7 +23,6 @@ pub mod metrics {}
 /// [No leader, or a lagging follower]: crate::guide::operating#no-leader-or-a-lagging-follower
 /// [A lost disk]: crate::guide::operating#a-lost-disk
 /// [A lost majority]: crate::guide::operating#a-lost-majority
-/// [Rejoining without an operator]: crate::guide::operating#rejoining-without-an-operator
 /// [Readiness]: crate::guide::metrics#readiness
 /// [Replace the node]: crate::guide::operating#replace-the-node
 /// [Rolling restart]: crate::guide::operating#rolling-restart

@@ -5,25 +5,25 @@ use quorate_machine::NodeId;
 /// What happens to the messages of a connection, as of its latest notice. Only those of an accepted peer are
 /// delivered.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Trust {
+pub(crate) enum Trust {
     /// The peer is accepted, until another directory replaces its own.
     Accepted {
         /// The stamp of the peer's directory, if that has replaced a lost one.
         stamp: Option<u64>,
     },
-    /// One of the two nodes is undecided.
+    /// A later notice decides.
     Deferred,
     /// Nothing shows yet that the peer belongs to this cluster.
     Unrelated,
     /// The peer runs another protocol.
     OtherProtocol,
-    /// The peer's cluster was bootstrapped with other members or other data.
+    /// The peer's cluster has another id, or was bootstrapped with other members or other data.
     OtherCluster,
     /// The peer belongs to another restore from the same backup. This is final for its connection.
     OtherRestore,
     /// The peer belongs to another bootstrap with the same members.
     OtherBootstrap,
-    /// The peer's directory has been replaced, or has replaced the known one without rejoining.
+    /// The peer's directory has been replaced, or has replaced the known one.
     PeerIsOutdated,
     /// The same holds for this node's directory, so this node must stop.
     OwnIsOutdated,
@@ -32,7 +32,7 @@ pub enum Trust {
 impl Trust {
     /// Whether the peer may have the id of a member, although it belongs to another cluster. Its incarnation must
     /// then not keep that member out.
-    pub fn is_foreign(self) -> bool {
+    pub(crate) fn is_foreign(self) -> bool {
         matches!(self, Self::Unrelated | Self::OtherRestore | Self::OtherBootstrap)
     }
 
@@ -51,14 +51,14 @@ impl Trust {
             Self::OtherCluster => tracing::error!(
                 node,
                 %peer,
-                "rejecting all messages of a peer that belongs to another cluster of the same name: one of the two was bootstrapped with another list of \
-                 nodes. Check the addresses. To add a node, start it as a joining node with a new data directory"
+                "rejecting all messages of a peer that belongs to another cluster of the same name: check the addresses, and the paths of \
+                 both data directories. To add a node, start it with a new data directory"
             ),
             Self::OtherRestore => tracing::error!(
                 node,
                 %peer,
                 "rejecting all messages of a peer that belongs to another restore from the same backup: stop the nodes of the earlier restore. \
-                 A node that has lost its data directory must not be restored again: replace it by one with a new id"
+                 A node that has lost its data directory must not be restored again: start it with an empty one, and replace its disk"
             ),
             Self::OtherBootstrap => tracing::error!(
                 node,

@@ -38,12 +38,11 @@ impl Outage {
         Self { node, peer, since: Instant::now(), warned: Vec::new(), errors: BTreeMap::new() }
     }
 
-    pub(super) fn on_failure(&mut self, address: &Address, incarnation: u64, error: &HandshakeError) {
+    pub(super) fn on_failure(&mut self, address: &Address, error: &HandshakeError) {
         let cause = match error {
             HandshakeError::Io(source) if source.kind() != io::ErrorKind::InvalidData => Cause::Unreachable,
             HandshakeError::Io(_) | HandshakeError::Malformed => Cause::Invalid,
-            // A node that may have to rejoin has no incarnation yet. It only waits for its old connection to end.
-            HandshakeError::Refused(Refusal::OldIncarnation) if incarnation > 0 => Cause::OlderCopy,
+            HandshakeError::Refused(Refusal::OldIncarnation) => Cause::OlderCopy,
             HandshakeError::Refused(refusal) => Cause::Refused(*refusal),
         };
         let needs_operator = cause != Cause::Unreachable || self.since.elapsed() >= UNREACHABLE_MAX;

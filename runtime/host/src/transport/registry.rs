@@ -12,7 +12,10 @@ use tokio::sync::watch;
 
 use super::handshake::{Introduction, Refusal};
 
-/// The peers whose connections are accepted, each with its newest one. The event loop changes them while
+/// For how many directories of a peer that are not connected the incarnation is remembered.
+const CLOSED_DIRECTORIES_MAX: usize = 4;
+
+/// The peers whose connections are accepted, each with its newest ones. The event loop changes them while
 /// connections are accepted.
 #[derive(Debug, Default)]
 pub(crate) struct PeerRegistry(Mutex<Entries>);
@@ -24,13 +27,20 @@ struct Entries {
     denied: BTreeSet<NodeId>,
 }
 
-/// The newest incarnation and connection of a peer. A new connection ends the one before it.
-#[derive(Debug)]
-struct PeerConnection {
+/// The newest incarnation and connection of one data directory. A new connection ends the one before it.
+#[derive(Debug, Default)]
+struct Latest {
     incarnation: u64,
     source: Option<IpAddr>,
     /// The number of the connection. It has a receiver while the connection is open.
     connection: watch::Sender<u64>,
+}
+
+#[derive(Debug)]
+struct PeerConnection {
+    /// By the directory that the introduction names. So a second process with the peer's id neither displaces the member,
+    /// nor keeps it out.
+    latest: BTreeMap<Option<[u8; 8]>, Latest>,
     /// Whether the peer has been rejected for its incarnation since its last connection.
     is_outdated: bool,
     /// Whether the peer runs a version that is not supported.
@@ -75,7 +85,7 @@ impl PeerRegistry {
         self.lock().allowed.contains_key(&peer)
     }
 
-    /// Registers a new connection from a peer, and closes its previous one. The caller must close the new
+    /// Registers a new connection from a peer, and closes the previous one of its directory. The caller must close the new
     /// connection when the returned receiver sees a change.
     pub(crate) fn register(
         &self,
@@ -84,24 +94,24 @@ impl PeerRegistry {
     ) -> Result<watch::Receiver<u64>, Refusal> {
         let mut registry = self.lock();
         let state = registry.allowed.get_mut(&introduction.from()).ok_or(Refusal::Stranger)?;
-        // A node that may have to rejoin has no incarnation yet. It displaces no open connection.
-        let is_undecided = introduction.incarnation() == 0 && state.connection.is_closed();
-        if introduction.incarnation() < state.incarnation && !is_undecided {
+        state.forget_closed_directories();
+        let latest = state.latest.entry(introduction.directory()).or_default();
+        if introduction.incarnation() < latest.incarnation {
             return Err(Refusal::OldIncarnation);
         }
 
         // If the peer has restarted or moved without closing its connection, the outgoing one is dead too.
-        let has_changed = introduction.incarnation() > state.incarnation || source != state.source;
-        if has_changed && !state.connection.is_closed() {
+        let has_changed = introduction.incarnation() > latest.incarnation || source != latest.source;
+        if has_changed && !latest.connection.is_closed() {
             state.unresponsive.send_replace(());
         }
 
-        state.incarnation = state.incarnation.max(introduction.incarnation());
-        state.source = source;
+        latest.incarnation = introduction.incarnation();
+        latest.source = source;
         state.is_outdated = false;
         state.accepted.send_replace(());
-        state.connection.send_modify(|number| *number = number.wrapping_add(1));
-        Ok(state.connection.subscribe())
+        latest.connection.send_modify(|number| *number = number.wrapping_add(1));
+        Ok(latest.connection.subscribe())
     }
 
     /// Records that the peer was rejected for its incarnation, and returns whether that is new. It does not count
@@ -109,7 +119,7 @@ impl PeerRegistry {
     pub(crate) fn mark_outdated(&self, peer: NodeId) -> bool {
         let mut registry = self.lock();
         let Some(state) = registry.allowed.get_mut(&peer) else { return false };
-        if state.is_outdated || !state.connection.is_closed() {
+        if state.is_outdated || state.has_incoming() {
             return false;
         }
 
@@ -137,7 +147,7 @@ impl PeerRegistry {
     /// another cluster. That node's higher incarnation would cause the real peer to be rejected.
     pub(crate) fn forget_incarnation(&self, peer: NodeId) {
         if let Some(state) = self.lock().allowed.get_mut(&peer) {
-            state.incarnation = 0;
+            state.latest.entry(None).or_default().incarnation = 0;
         }
     }
 
@@ -160,14 +170,13 @@ impl PeerRegistry {
 
     /// Whether the peer has an open connection to this node.
     pub(crate) fn has_incoming(&self, peer: NodeId) -> bool {
-        self.lock().allowed.get(&peer).is_some_and(|state| !state.connection.is_closed())
+        self.lock().allowed.get(&peer).is_some_and(PeerConnection::has_incoming)
     }
 
     /// The peers that this node is connected to, but that have no connection to it.
     pub(crate) fn one_way(&self) -> Vec<NodeId> {
         let registry = self.lock();
-        let peers =
-            registry.allowed.iter().filter(|(_, state)| state.is_connected && state.connection.is_closed());
+        let peers = registry.allowed.iter().filter(|(_, state)| state.is_connected && !state.has_incoming());
         peers.map(|(peer, _)| *peer).collect()
     }
 
@@ -202,12 +211,26 @@ impl PeerRegistry {
     }
 }
 
+impl PeerConnection {
+    fn has_incoming(&self) -> bool {
+        self.latest.values().any(|latest| !latest.connection.is_closed())
+    }
+
+    /// Keeps those that were started most often.
+    fn forget_closed_directories(&mut self) {
+        let closed = self.latest.iter().filter(|(_, latest)| latest.connection.is_closed());
+        let mut closed: Vec<_> = closed.map(|(directory, latest)| (latest.incarnation, *directory)).collect();
+        closed.sort_unstable();
+        for (_, directory) in closed.iter().rev().skip(CLOSED_DIRECTORIES_MAX) {
+            self.latest.remove(directory);
+        }
+    }
+}
+
 impl Entries {
     fn allow(&mut self, peer: NodeId) {
         let new = || PeerConnection {
-            incarnation: 0,
-            source: None,
-            connection: watch::Sender::new(0),
+            latest: BTreeMap::new(),
             is_outdated: false,
             is_unsupported: false,
             is_connected: false,
@@ -245,7 +268,8 @@ mod tests {
     fn a_peer_is_outdated_only_from_a_rejection_without_a_connection_until_its_next_one() {
         let registry = PeerRegistry::default();
         let peer = NodeId(2);
-        let introduction = Introduction::new(&Identity { cluster: "test".into(), node: peer }, 3, NodeId(1));
+        let introduction =
+            Introduction::new(&Identity { cluster: "test".into(), node: peer }, None, 3, NodeId(1));
         registry.allow(peer);
 
         let connection = registry.register(&introduction, None).unwrap();

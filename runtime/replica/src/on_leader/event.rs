@@ -1,6 +1,9 @@
 use quorate_machine::{Durable, NodeId, Tag};
+use quorate_raft::ClusterId;
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
+
+use crate::Failure;
 
 /// The settings of one node.
 #[derive(Clone, Debug)]
@@ -17,6 +20,22 @@ pub struct Config<M: Durable> {
     pub records_max: u64,
 }
 
+/// A command of a local caller, around a state machine's commands `C`.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[non_exhaustive]
+pub enum Command<C> {
+    /// A command for the instance on this node.
+    Machine(C),
+    /// Create a new cluster, as [`Command::NewCluster`](crate::Command::NewCluster) of a replica does. It ends in
+    /// [`Event::Done`] or [`Event::Failed`].
+    #[doc(alias("bootstrap", "initialize"))]
+    NewCluster,
+    /// Replace the lost write-ahead log of this voter, as [`Command::ReplaceVoterWal`](crate::Command::ReplaceVoterWal) of a
+    /// replica does. Only the leader accepts this. It ends in [`Event::Done`] or [`Event::Failed`].
+    #[doc(alias = "lost disk")]
+    ReplaceVoterWal(NodeId),
+}
+
 /// A message between nodes.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum Message<M> {
@@ -24,8 +43,17 @@ pub enum Message<M> {
     Log(quorate_raft::Message),
     /// From the state machine to a node outside the cluster, or the other way round.
     Machine(M),
-    /// A message from outside the cluster, which a follower forwards to the leader.
+    /// A message from outside the cluster, which a follower forwards to the leader, in a cluster with the id zero.
     Forwarded {
+        /// The original sender.
+        from: NodeId,
+        /// Its message.
+        message: M,
+    },
+    /// The same in any other cluster.
+    ForwardedIn {
+        /// The follower's cluster.
+        cluster: ClusterId,
         /// The original sender.
         from: NodeId,
         /// Its message.
@@ -47,13 +75,25 @@ pub enum Event<C, E> {
         tag: Tag,
         /// The command, unchanged.
         command: C,
-        /// The leader, if known.
+        /// The leader, if known. Otherwise [`RaftNode::waiting`](quorate_raft::RaftNode::waiting) may say why.
         leader: Option<NodeId>,
     },
     /// The instance stopped before it reported an outcome. The command may or may not take effect.
     Unknown {
         /// The caller's tag.
         tag: Tag,
+    },
+    /// A [`Command::NewCluster`] or [`Command::ReplaceVoterWal`] has succeeded.
+    Done {
+        /// The caller's tag.
+        tag: Tag,
+    },
+    /// Such a command has failed, or its outcome is unknown. It is safe to submit it again.
+    Failed {
+        /// The caller's tag.
+        tag: Tag,
+        /// The reason.
+        failure: Failure,
     },
     /// This node cannot read an entry or snapshot, usually because a newer version wrote it. It has stopped,
     /// so that its state does not diverge from the others'. Upgrade and restart it.
@@ -73,7 +113,10 @@ impl<C, E> Event<C, E> {
     pub fn tag(&self, tag_of: impl FnOnce(&E) -> Option<Tag>) -> Option<Tag> {
         match self {
             Self::Machine(event) => tag_of(event),
-            Self::NotHere { tag, .. } | Self::Unknown { tag } => Some(*tag),
+            Self::NotHere { tag, .. }
+            | Self::Unknown { tag }
+            | Self::Done { tag }
+            | Self::Failed { tag, .. } => Some(*tag),
             Self::Runs(_) | Self::Broken => None,
         }
     }

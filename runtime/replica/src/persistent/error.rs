@@ -23,20 +23,20 @@ pub enum DatabaseError {
     /// The database was used with another write-ahead log.
     #[error(
         "the database was used with another data directory: a path is wrong, its write-ahead log was lost, or it belongs to another cluster of \
-         the same name. Start with the original directory, or replace this node by one with a new id; with `rejoin`, set this database \
-         aside and start with an empty one. If no other node has the data, keep this database and restore a backup of it (`BackupStream::of_database`)"
+         the same name. Start with the original directory. If that is lost, set this database aside, start with an empty one, and \
+         replace the node's disk on the leader. If no other node has the data, keep this database and restore a backup of it (`BackupStream::of_database`)"
     )]
     OtherLog,
     /// The node has run before, but the database has no metadata.
     #[error(
         "this node has run before, but the database is new: its path is wrong, or it was lost. \
-         Start with the original database, or replace this node by one with a new id; with `rejoin`, set the data directory aside"
+         Start with the original database. If that is lost, set the data directory aside, and replace the node's disk on the leader"
     )]
     Missing,
     /// The database lacks entries that the log no longer has.
     #[error(
         "the database has the applied index {applied}, but the log was compacted up to {compacted}: the database was replaced by an older \
-         copy, or not synced. Replace this node by one with a new id; with `rejoin`, set the database and the data directory aside"
+         copy, or not synced. Set the database and the data directory aside, and replace the node's disk on the leader"
     )]
     #[non_exhaustive]
     BehindLog {

@@ -5,8 +5,8 @@ use std::{collections::BTreeSet, path::Path, sync::Arc};
 use quorate_host::begin_from;
 use quorate_journal::{Folder, Journal, Limits, ReadOnlyFolder, restore};
 use quorate_machine::{NodeId, Seed, Ticket, Time};
-use quorate_raft::{Builder, Index, LogId, RaftNode, Record, Term};
-use quorate_replica::snapshot_records;
+use quorate_raft::{Builder, Image, Index, LogId, RaftNode, Record, Term};
+use quorate_replica::checks::first_records;
 use quorate_wire::Postcard;
 
 use super::{Backup, BackupError};
@@ -46,7 +46,7 @@ impl Backup {
         let folder = Arc::new(Folder::open_for(&config.data, identity, &founders)?);
         restore::check_begun(&folder)?;
         begin_from(&folder, &founders, self.parts.iter().map(|part| &part[..]))?;
-        write_records(&folder, config, self.records())?;
+        write_records(&folder, config, first_records(raft, FIRST, self.parts.clone(), &Seed::random()))?;
         Ok(restore::finish(&folder)?)
     }
 
@@ -60,11 +60,6 @@ impl Backup {
             && disk.last() == FIRST.index
             && disk.snapshot.is_some_and(|snapshot| snapshot.parts() == self.parts)
     }
-
-    fn records(&self) -> impl Iterator<Item = Record> {
-        let vote = Record::Vote { term: FIRST.term, vote: None };
-        [vote].into_iter().chain(snapshot_records(FIRST, self.parts.clone()))
-    }
 }
 
 /// Appends records to the log of a node that has not run yet, durably.
@@ -73,13 +68,19 @@ pub(crate) fn write_records(
     config: &Config,
     records: impl IntoIterator<Item = Record>,
 ) -> Result<(), BackupError> {
-    let recover = |image| Builder::from(config.replica.raft.clone()).start(image, Seed::random(), Time::ZERO);
+    let mut has_identity = false;
+    let recover = |image: Image| {
+        has_identity = image.identity.is_some();
+        Builder::from(config.replica.raft.clone()).start(image, Seed::random(), Time::ZERO)
+    };
     let mut limits = Limits::default();
     limits.record_bytes_max = limits.record_bytes_max.max(config.host.record_bytes_max);
     let (_, mut journal, _) =
         Journal::open::<RaftNode, Postcard>(Arc::clone(folder), limits, recover, |_| {})?;
 
-    for (record, ticket) in records.into_iter().zip(1..) {
+    // The identity of an interrupted attempt stays, because a log has only one.
+    let is_needed = |record: &Record| !has_identity || !matches!(record, Record::Identity(_));
+    for (record, ticket) in records.into_iter().filter(is_needed).zip(1..) {
         journal.persist::<_, Postcard>(Some(Ticket(ticket)), record)?;
     }
     Ok(journal.finish()?)

@@ -14,6 +14,7 @@ use std::{
 
 use bytes::{Buf as _, Bytes, BytesMut};
 use quorate_journal::DroppedTail;
+use quorate_machine::Seed;
 use quorate_raft::{LogId, Record};
 use quorate_replica::{
     Broken, Unreadable,
@@ -248,6 +249,7 @@ impl<R: Read> BackupReader<R> {
     pub(super) fn restore<S: PersistentStateMachine>(
         mut self,
         state: &mut Persistent<S>,
+        config: &quorate_replica::Config,
         owner: &Owner,
     ) -> Result<Vec<Record>, BackupError> {
         #[expect(clippy::wildcard_enum_match_arm, reason = "the other errors need no context")]
@@ -273,7 +275,7 @@ impl<R: Read> BackupReader<R> {
         if has_trailing_bytes {
             return Err(BackupError::Damaged);
         }
-        import.finish(owner).map_err(failed)
+        import.finish(config, owner, Seed::random()).map_err(failed)
     }
 
     fn next_frame(&mut self) -> Result<Bytes, BackupError> {
@@ -349,7 +351,7 @@ mod tests {
         let config = Config::new("test", 1, "unused", [(1, "localhost:1")]).unwrap().replica;
         let mut state = Persistent::new(Empty::default());
         let owner = Owner::new("test", NodeId(1), 0);
-        initialize(&mut state, &config, &owner).unwrap();
+        initialize(&mut state, &config, &owner, quorate_machine::Seed::random()).unwrap();
         let applier = Applier::<_, fn(&Empty)>::open(state, config, &owner).unwrap();
         let state = applier.state();
 

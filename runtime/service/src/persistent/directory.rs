@@ -13,8 +13,8 @@ use std::{
 
 use quorate_host::{OpenError, begin_from};
 use quorate_journal::{Directory, Folder, FolderError, ReadOnlyFolder, conflict};
-use quorate_machine::NodeId;
-use quorate_raft::{Image, Index, RaftNode, Record, Term};
+use quorate_machine::{NodeId, Seed};
+use quorate_raft::{Image, RaftNode, Record, Term};
 use quorate_replica::persistent::{
     DatabaseError, Owner, Persistent, PersistentStateMachine, initialize,
     offline::{check_new, check_replaceable},
@@ -73,14 +73,9 @@ pub(super) fn open<S: PersistentStateMachine>(
     }
 
     let first = first.claim(|owner| check_new(state, &config.replica, owner).map(drop))?;
-    let has_data = check_new(state, &config.replica, &first.owner())?.index > Index::ZERO;
-    if has_data {
-        config.check_may_bootstrap()?;
-    }
-
     let folder = first.lock()?;
     first.write(&folder, NEW)?;
-    let records = initialize(state, &config.replica, &first.owner())?;
+    let records = initialize(state, &config.replica, &first.owner(), Seed::random())?;
     let origin = if records.is_empty() { None } else { Some(first.wal) };
     first.begin_log(&folder, origin, records)
 }
@@ -113,7 +108,7 @@ pub(super) fn restore<S: PersistentStateMachine>(
     let folder = first.lock()?;
     first.write(&folder, RESTORING)?;
     let origin = backup.id;
-    let records = backup.restore(state, &first.owner())?;
+    let records = backup.restore(state, &config.replica, &first.owner())?;
     first.begin_log(&folder, Some(origin), records)
 }
 

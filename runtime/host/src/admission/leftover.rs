@@ -3,19 +3,19 @@
 //! Usually this node has lost its directory, and must stop. But a directory that is left over from an earlier
 //! cluster with the same name and members says the same about every node of the current one.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use quorate_machine::NodeId;
 
-use super::decision::Report;
 use crate::{peer_folders::PeerFolders, transport::Notice};
 
-/// What a node with log entries knows about its cluster.
+/// What a node knows about its cluster.
 pub(super) struct History<'a> {
     pub(super) node: NodeId,
     pub(super) founders: &'a BTreeSet<NodeId>,
     pub(super) folders: &'a PeerFolders,
-    pub(super) reports: &'a BTreeMap<NodeId, Report>,
+    /// How many connected peers and this node know each other by other directories.
+    pub(super) conflicts: usize,
 }
 
 impl History<'_> {
@@ -37,17 +37,9 @@ impl History<'_> {
         notice.status.directories.iter().any(|(node, id)| self.folders.of(*node) == Some(*id))
     }
 
-    /// Whether this node and most of the peers that it has met know each other by other directories. Then it is
-    /// the leftover.
+    /// Whether this node conflicts with most of the peers that it has met. Then it is the leftover.
     fn is_outvoted(&self) -> bool {
-        let mut conflicts = 0;
-        for (peer, report) in self.reports {
-            let is_other = self.folders.of(*peer).is_some_and(|known| known != report.folder);
-            if is_other && report.knows_other_than(self.folders.own()) {
-                conflicts += 1;
-            }
-        }
-        conflicts > self.folders.len() / 2
+        self.conflicts > self.folders.len() / 2
     }
 
     /// Whether this node has met a member, or has bootstrapped a cluster by itself.

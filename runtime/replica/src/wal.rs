@@ -1,0 +1,22 @@
+//! What a host must know about the write-ahead log (WAL) of a node.
+
+use quorate_raft::{RaftNode, Stage, WalId};
+
+/// Whether the WAL has an id. That is so unless 0.1.13 or an earlier release has begun it, or it was restored from a
+/// backup on several nodes.
+pub fn has_wal_id(raft: &RaftNode) -> bool {
+    raft.identity().own.wal != WalId::ZERO
+}
+
+/// The id of the cluster to which the WAL belongs, if it belongs to one.
+pub fn cluster_of(raft: &RaftNode) -> Option<u64> {
+    let identity = raft.identity();
+    (identity.stage == Stage::Admitted).then_some(identity.cluster.0)
+}
+
+/// Whether the node has yet to receive a membership that names its WAL. Its leader may then be a node that it does not
+/// list.
+pub fn lacks_members(raft: &RaftNode) -> bool {
+    let own = raft.identity().own;
+    has_wal_id(raft) && raft.members().wal(own.node) != Some(own.wal) && !raft.knows_own_removal()
+}
