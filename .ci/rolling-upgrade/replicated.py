@@ -1,8 +1,10 @@
 """The rolling upgrade of a cluster on Raft.
 
 In each mixed cluster, nodes of both versions lead and are killed. Each version catches up from a snapshot of the other.
+After the upgrade, a disk is lost and replaced.
 """
 
+import shutil
 import socket
 from abc import abstractmethod
 from pathlib import Path
@@ -41,6 +43,10 @@ class Replicated(Cluster):
     def compact(self, nodes: frozenset[int], index: int) -> None:
         """Returns when the logs of these nodes begin after this index."""
 
+    @abstractmethod
+    def replace_disk(self, node: int, version: Path) -> bool:
+        """Makes the operator's request for a node that runs with an empty directory. Returns whether it has succeeded."""
+
     def upgrade_each_node(self, old: Path, new: Path) -> None:
         versions = dict.fromkeys(NODES, old)
         for node in NODES:
@@ -57,6 +63,20 @@ class Replicated(Cluster):
             self.wait_for(f"a snapshot for node {node}", lambda node: self.snapshots_restored(node) >= 2, node)
             self.kill_a_leader_of_each_version(versions, old)
             print(f"node {node} is upgraded, and each version in the cluster has led since", flush=True)
+
+    def lose_and_replace_a_disk(self, new: Path) -> None:
+        self.kill(1)
+        shutil.rmtree(self.directory / "1")
+        self.start(1, new)
+        self.wait_for_writes(NODES - {1})
+        self.wait_for("the replacement of the disk", self.replace_disk, 1, new)
+
+        # Each write now needs the new disk.
+        self.kill(2)
+        self.wait_for_writes(NODES - {2})
+        self.start(2, new)
+        self.wait_for_writes(NODES)
+        print("node 1 has lost its disk, and is a member with a new one", flush=True)
 
     def kill_a_leader_of_each_version(self, versions: dict[int, Path], old: Path) -> None:
         have_led: set[Path] = set()

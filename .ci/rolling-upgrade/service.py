@@ -108,6 +108,7 @@ class Service(Replicated):
 
     def upgrade(self, old: Path, new: Path) -> None:
         self.upgrade_each_node(old, new)
+        self.lose_and_replace_a_disk(new)
         self.end_load()
 
         for node in NODES:

@@ -6,13 +6,13 @@ Clients append unique words to one value. Each reply is the new length, so it sa
 import contextlib
 import functools
 import itertools
-import shutil
 import socket
+import subprocess
 from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import NamedTuple
 
-from cluster import NODES
+from cluster import NODES, TIMEOUT_SECONDS
 from replicated import Replicated
 
 CLIENTS_PER_NODE = 4
@@ -52,20 +52,19 @@ class Store(Replicated):
 
     def upgrade(self, old: Path, new: Path) -> None:
         self.upgrade_each_node(old, new)
-
-        self.kill(1)
-        shutil.rmtree(self.directory / "1")
-        self.start(1, new, "--rejoin")
-        self.wait_for_writes(NODES)
-        print("node 1 has rejoined with an empty directory", flush=True)
-
+        self.lose_and_replace_a_disk(new)
         self.end_load()
         self.check_words()
 
-    def start(self, node: int, version: Path, *options: str) -> None:
+    def start(self, node: int, version: Path) -> None:
         own = [f"--id={node}", f"--data={self.directory}/{node}", f"--client={self.client_ports[node]}"]
         peers = [f"--peer={peer}={port}" for peer, port in self.peer_ports.items()]
-        self.spawn(node, [f"{version}/quorate", "serve", *own, *peers, *LIMITS, *options])
+        self.spawn(node, [f"{version}/quorate", "serve", *own, *peers, *LIMITS])
+
+    def replace_disk(self, node: int, version: Path) -> bool:
+        command = [f"{version}/quorate", "member", "replace-disk", str(node), str(self.peer_ports[node])]
+        clients = [f"--client={port}" for port in self.client_ports.values()]
+        return subprocess.run([*command, *clients], stdout=subprocess.DEVNULL, timeout=TIMEOUT_SECONDS, check=False).returncode == 0
 
     def start_load(self) -> None:
         for node in NODES:

@@ -9,7 +9,8 @@ use tokio::{
 };
 
 use crate::{
-    platform,
+    connection::Credentials,
+    init, platform,
     problem::Problem,
     process::{self, Layout, NodeEvent, NodeProcess},
     terminal,
@@ -22,7 +23,8 @@ Examples:
   quorate cluster --data ../elsewhere              another data directory
 
 Nodes listen on loopback. Client ports start at --port, peer ports 100 higher, and metrics ports 200 \
-higher. Data is kept, so the same command resumes the cluster. A killed node is not restarted, so that you \
+higher. If the data directory has no nodes yet, this creates a new cluster. Data is kept, so the same command \
+resumes it. A killed node is not restarted, so that you \
 can watch the failover; the command that restarts it is printed.";
 
 /// Run a local cluster until Ctrl-C
@@ -46,7 +48,8 @@ const STOP_TIMEOUT: Duration = Duration::from_secs(15);
 
 pub(crate) async fn run(options: Options) -> Result<ExitCode, Problem> {
     let layout = Layout { nodes: options.nodes, port: options.port, data: options.data };
-    check_members(&layout)?;
+    let found = process::nodes_in(&layout.data);
+    check_members(&layout, &found)?;
     layout.check_ports()?;
     terminal::detach(); // Ctrl-C must work even if the output is blocked
 
@@ -57,6 +60,12 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode, Problem> {
     let mut cluster = Cluster::start(layout)?;
     let running = async {
         cluster.wait_until_ready().await?;
+        // A directory that was there before may be the empty mount point of a disk that has the data.
+        if found.is_empty() {
+            init::request(&cluster.layout.client(1).to_string(), &Credentials::default(), START_TIMEOUT)
+                .await?;
+        }
+
         cluster.print_instructions();
         cluster.watch().await
     };
@@ -73,8 +82,7 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode, Problem> {
 
 /// Rejects a number of nodes that differs from the one in the data directory, because that would start a
 /// different cluster on the same data.
-fn check_members(layout: &Layout) -> Result<(), Problem> {
-    let found = process::nodes_in(&layout.data);
+fn check_members(layout: &Layout, found: &[u16]) -> Result<(), Problem> {
     if found.is_empty() || found == layout.ids().collect::<Vec<_>>() {
         return Ok(());
     }
@@ -85,7 +93,7 @@ fn check_members(layout: &Layout) -> Result<(), Problem> {
         "{data} holds the data of {count} nodes, and {} are to be started",
         layout.nodes
     ))
-    .hint(format!("use --nodes {count}, or another directory with --data")))
+    .hint(format!("use --nodes {count}, or another directory with --data; if a node's directory is lost, create an empty one in its place")))
 }
 
 /// The running nodes, by id.

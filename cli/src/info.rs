@@ -33,6 +33,16 @@ pub(crate) struct NodeInfo {
     pub(crate) first_index: u64,
     pub(crate) last_index: u64,
     pub(crate) snapshot_index: u64,
+    pub(crate) waiting: Option<Waiting>,
+}
+
+/// What a node without a leader waits for, if the cause is a data directory.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub(crate) struct Waiting {
+    /// A label for programs, such as `replacement`.
+    pub(crate) reason: String,
+    /// A sentence that says what to do.
+    pub(crate) message: String,
 }
 
 /// Sends INFO to a node, and parses the reply.
@@ -61,6 +71,7 @@ fn parse(text: &str) -> Option<NodeInfo> {
         text.lines().find_map(|line| line.trim_end().strip_prefix(name)?.strip_prefix(':')).map(str::to_owned)
     };
     let number = |name: &str| field(name)?.parse::<u64>().ok();
+    let waiting = field("raft_waiting").zip(field("raft_waiting_message"));
     Some(NodeInfo {
         node: number("raft_id")?,
         role: field("raft_role")?,
@@ -81,6 +92,7 @@ fn parse(text: &str) -> Option<NodeInfo> {
         first_index: number("raft_first")?,
         last_index: number("raft_last")?,
         snapshot_index: number("raft_snapshot")?,
+        waiting: waiting.map(|(reason, message)| Waiting { reason, message }),
     })
 }
 
@@ -112,6 +124,7 @@ mod tests {
             first_index: 8,
             last_index: 13,
             snapshot_index: 10,
+            waiting: None,
         };
         assert_eq!(parse(text), Some(expected));
         assert!(parse(&text.replace("disk_full:0", "disk_full:1")).unwrap().disk_full);

@@ -2,6 +2,7 @@
 
 mod cluster;
 mod operator;
+mod replace_disk;
 mod view;
 
 use std::{process::ExitCode, time::Duration};
@@ -20,17 +21,18 @@ use crate::{
 
 const EXAMPLES: &str = "\
 Examples:
-  quorate member list                        the members, with their lag and last contact
-  quorate member add 4 10.0.0.4:7101         node 4, which was started with `quorate serve --join`
-  quorate member replace 3 4 10.0.0.4:7101   node 4 replaces node 3, which may be down
-  quorate member remove 4                    then stop node 4, and delete its data directory
-  quorate member ok-to-stop 2                exit code 0 if the cluster stays available without node 2
-  quorate member transfer 3                  node 3 becomes the leader
-  quorate member compact 1                   node 1 takes a snapshot, and shrinks its write-ahead log
+  quorate member list                           the members, with their lag and last contact
+  quorate member add 4 10.0.0.4:7101            node 4, which was started with `quorate serve --join`
+  quorate member replace 3 4 10.0.0.4:7101      node 4 replaces node 3, which may be down
+  quorate member replace-disk 3 10.0.0.3:7101   node 3 has lost its data directory, and runs with an empty one
+  quorate member remove 4                       then stop node 4, and delete its data directory
+  quorate member ok-to-stop 2                   exit code 0 if the cluster stays available without node 2
+  quorate member transfer 3                     node 3 becomes the leader
+  quorate member compact 1                      node 1 takes a snapshot, and shrinks its write-ahead log
 
 A new member catches up without a vote (`joining`), and then becomes a voter. Until then, another change can \
 cancel this one. The commands wait until the change is complete; after Ctrl-C it continues in the \
-background. Clients can read and write throughout. Name all nodes with --client, so that the leader is \
+background, except that `replace-disk` must be repeated. Clients can read and write throughout. Name all nodes with --client, so that the leader is \
 among them.";
 
 /// List, add, remove or replace nodes; transfer leadership; compact a log
@@ -69,6 +71,20 @@ enum Action {
         /// Id of the new node; it must never have been used
         new: u64,
         /// Peer address of the new node
+        #[arg(value_parser = units::reachable)]
+        address: String,
+        #[command(flatten)]
+        nodes: Nodes,
+    },
+    /// Let a member that has lost its data directory continue with an empty one, under the same id
+    ///
+    /// Start the node with the empty directory. This command removes the node, adds it again, and waits until it has the
+    /// data from the others. You can repeat it: it resumes after an interruption, and changes nothing if the node
+    /// responds with the directory that the cluster knows. The leader must be among the --client addresses.
+    ReplaceDisk {
+        /// Node id
+        id: u64,
+        /// Its peer address
         #[arg(value_parser = units::reachable)]
         address: String,
         #[command(flatten)]
@@ -134,6 +150,7 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode, Problem> {
         Action::OkToStop { id, nodes } => return operator::ok_to_stop(id, &nodes).await,
         Action::Transfer { id, nodes } => return operator::transfer(id, &nodes).await,
         Action::Compact { id, nodes } => return operator::compact(id, &nodes).await,
+        Action::ReplaceDisk { id, address, nodes } => return replace_disk::run(id, address, &nodes).await,
         Action::Add { id, address, nodes } => {
             let words = vec!["ADD".into(), id.to_string(), address];
             (Change { words, adds: Some(id), removes: None }, nodes)
@@ -161,7 +178,7 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode, Problem> {
     }
 
     tokio::select! {
-        view = change.complete(&cluster) => {
+        view = change.complete(&cluster, None) => {
             show(&view?, &nodes)?;
             Ok(ExitCode::SUCCESS)
         }
@@ -180,6 +197,9 @@ fn show(view: &View, nodes: &Nodes) -> Result<(), Problem> {
         terminal::print(serde_json::to_string_pretty(view).map_err(Problem::new)?);
     } else {
         terminal::print(view.table());
+        for warning in view.warnings() {
+            terminal::eprint(format_args!("warning: {warning}"));
+        }
     }
     Ok(())
 }
@@ -218,19 +238,18 @@ impl Change {
         }
     }
 
-    /// Waits until the change is complete, and reports its progress.
-    async fn complete(&self, cluster: &Cluster) -> Result<View, Problem> {
+    /// Waits until the change is complete, and reports its progress. `in_progress` is a view that has the change.
+    async fn complete(&self, cluster: &Cluster, mut in_progress: Option<View>) -> Result<View, Problem> {
         let mut last_message = String::new();
-        let mut in_progress: Option<View> = None;
         let started_at = Instant::now();
 
         loop {
             let message = match cluster.fetch_view().await {
-                Ok(view) if view.settled && self.is_reflected_in(&view) => return Ok(view),
                 // This node has not seen the change yet.
                 Ok(view) if in_progress.as_ref().is_some_and(|seen| view.is_behind(seen)) => {
                     last_message.clone()
                 }
+                Ok(view) if view.settled && self.is_reflected_in(&view) => return Ok(view),
                 Ok(view) if view.settled && in_progress.is_some() => {
                     return Err(Problem::new("another change has reverted this one"));
                 }

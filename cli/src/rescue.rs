@@ -21,8 +21,8 @@ Example, after two of three nodes were lost permanently:
 Use this only if a majority of the nodes can never come back. Stop the node first. If several nodes \
 survive, rescue all of them, and restore the dump with the highest term and, within that term, the most \
 entries. That is only the best guess: a node with a lower term can have acknowledged writes that it lacks, \
-so keep all dumps. Give the new cluster another name (`quorate serve --cluster-id`). With the same name, \
-an old node that is started by mistake makes the new nodes stop.
+so keep all dumps. The new cluster needs empty data directories and `quorate init`. It gets an id of its own, so \
+an old node that is started by mistake cannot take part in it.
 
 The data directory is only read, so its disk may be full or read-only, and the dump must go elsewhere. A torn or corrupt end of \
 the write-ahead log is left out, with a warning. So is the last of several segments if it is missing.";

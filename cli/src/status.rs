@@ -85,6 +85,12 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode, Problem> {
         terminal::eprint(format_args!("node {} is catching up, and lags by {lag} entries", info.node));
     }
 
+    for info in &infos {
+        if let Some(waiting) = &info.waiting {
+            terminal::eprint(format_args!("node {}: {}", info.node, waiting.message));
+        }
+    }
+
     if infos.iter().any(|info| info.leader.is_none()) {
         let cluster = Cluster {
             clients: options.clients,
@@ -98,11 +104,15 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode, Problem> {
     Ok(if has_unreachable_node { ExitCode::FAILURE } else { ExitCode::SUCCESS })
 }
 
-/// Names the nodes without a leader, and the members that are missing.
+/// Names the nodes without a leader, and the members that are missing, unless a node has said what it waits for.
 async fn no_leader_problem(infos: &[&NodeInfo], cluster: &Cluster) -> Problem {
     let without_leader = infos.iter().filter(|info| info.leader.is_none()).map(|info| info.node.to_string());
     let problem =
         Problem::new(format!("no leader is known to node {}", without_leader.collect::<Vec<_>>().join(", ")));
+    if infos.iter().any(|info| info.waiting.is_some()) {
+        return problem;
+    }
+
     let answered: BTreeSet<u64> = infos.iter().map(|info| info.node).collect();
 
     match cluster.fetch_view().await.map(|view| view.describe_members_except(&answered)) {

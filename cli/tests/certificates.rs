@@ -10,7 +10,7 @@ use std::{
 use quorate_tls::Authority;
 
 use crate::common::{
-    Files, PEER_PORT_OFFSET, Process, assert_contains, content, free_ports, output, quorate, start_single,
+    Files, PEER_PORT_OFFSET, Process, assert_contains, content, free_ports, output, quorate, start_waiting,
     stderr, stdout, success,
 };
 
@@ -81,7 +81,7 @@ fn a_node_warns_of_another_authority_unless_it_is_rotated_in_steps() {
     let files = Files::new();
     let [used, _, _] = ["used", "second", "third"].map(|authority| issue(&files, authority));
     let port = free_ports(1);
-    let node = start_single(files.path("n1"), port, &["--certificates", &used, "--log", "info"]);
+    let node = start_waiting(files.path("n1"), port, &["--certificates", &used, "--log", "info"]);
     let read = |authority: &str, name: &str| files.read(&format!("{authority}/node-1/{name}"));
 
     let mut changes = 0;
@@ -119,7 +119,7 @@ fn the_connection_limit_is_named_to_a_client_with_tls_and_in_the_log() {
     let port = free_ports(1);
     let options =
         ["--client-certificates", &certificates, "--client-password-file", &password, "--connections-max=1"];
-    let node = start_single(files.path("n1"), port, &options);
+    let node = start_waiting(files.path("n1"), port, &options);
 
     let authority = files.name("certificates/ca.crt");
     let client =

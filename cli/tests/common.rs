@@ -113,11 +113,25 @@ pub fn serve_single(data: impl AsRef<Path>, port: u16, more: &[&str]) -> Command
     command
 }
 
-/// Starts that node, and waits until it leads.
-pub fn start_single(data: impl AsRef<Path>, port: u16, more: &[&str]) -> Process {
+/// Starts that node with an empty directory, and creates no cluster.
+pub fn start_waiting(data: impl AsRef<Path>, port: u16, more: &[&str]) -> Process {
     let node = Process::start(serve_single(data, port, more));
+    node.wait_for("ready node=");
+    node
+}
+
+/// Starts that node with an empty directory, creates its cluster, and waits until it leads.
+pub fn start_single(data: impl AsRef<Path>, port: u16, more: &[&str]) -> Process {
+    let node = start_waiting(data, port, more);
+    init(port);
     node.wait_for("role=leader");
     node
+}
+
+/// Runs `quorate init` for the node with this port for clients.
+#[track_caller]
+pub fn init(port: u16) {
+    success("init", &["--client", &port.to_string(), "--timeout=60s"]);
 }
 
 /// A temporary directory with files for the command.
@@ -218,14 +232,20 @@ impl Nodes {
     }
 
     pub fn start_with(count: u16, options: &'static [&'static str]) -> Self {
-        let folder = tempfile::tempdir().unwrap();
-        let port = free_ports(count);
-        let mut nodes = Self { folder, port, count, options, running: (0..count).map(|_| None).collect() };
+        let mut nodes = Self::new(count, options);
         for id in nodes.ids() {
             nodes.restart(id);
         }
+        init(nodes.port);
         nodes.leader();
         nodes
+    }
+
+    /// Nodes that have never run.
+    pub fn new(count: u16, options: &'static [&'static str]) -> Self {
+        let folder = tempfile::tempdir().unwrap();
+        let port = free_ports(count);
+        Self { folder, port, count, options, running: (0..count).map(|_| None).collect() }
     }
 
     pub fn ids(&self) -> impl Iterator<Item = u16> + use<> {
@@ -248,6 +268,33 @@ impl Nodes {
     /// `--client` for each node.
     pub fn client_options(&self) -> Vec<String> {
         self.ids().flat_map(|id| ["--client".to_owned(), self.address(id)]).collect()
+    }
+
+    pub fn peer_address(&self, id: u16) -> String {
+        format!("127.0.0.1:{}", self.client_port(id) + PEER_PORT_OFFSET)
+    }
+
+    /// A call of `quorate member` that names all nodes.
+    pub fn member(&self, words: &str) -> Command {
+        let mut command = quorate(&["member"]);
+        command.args(words.split(' ')).args(self.client_options());
+        command
+    }
+
+    /// The arguments of `quorate member` that replace a node's lost directory.
+    pub fn replace_disk_words(&self, id: u16) -> String {
+        format!("replace-disk {id} {}", self.peer_address(id))
+    }
+
+    /// Runs that command until it succeeds. On a busy computer, an election can interrupt it.
+    pub fn replace_disk(&self, id: u16) -> Output {
+        eventually("a replacement", || {
+            let replaced = output_of(self.member(&self.replace_disk_words(id)));
+            if !replaced.status.success() {
+                eprintln!("{}", stderr(&replaced));
+            }
+            replaced.status.success().then_some(replaced)
+        })
     }
 
     pub fn restart(&mut self, id: u16) {
@@ -278,10 +325,7 @@ impl Nodes {
         let mut arguments: Vec<String> =
             own.iter().chain(self.options).map(|word| (*word).to_owned()).collect();
         for other in self.ids() {
-            arguments.extend([
-                "--peer".to_owned(),
-                format!("{other}=127.0.0.1:{}", self.port + PEER_PORT_OFFSET + other - 1),
-            ]);
+            arguments.extend(["--peer".to_owned(), format!("{other}={}", self.peer_address(other))]);
         }
         arguments
     }

@@ -33,7 +33,7 @@ fn a_write_is_readable_on_all_nodes() {
 }
 
 #[test]
-fn writes_continue_after_the_leader_is_killed_and_it_rejoins() {
+fn writes_continue_after_the_leader_is_killed_and_it_returns() {
     let mut nodes = Nodes::start(3);
     set(&nodes, 1, "before", "1");
     let leader = nodes.leader();

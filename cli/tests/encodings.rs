@@ -7,7 +7,7 @@ use std::{
 };
 
 use crate::common::{
-    Client, Nodes, assert_contains, free_ports, output, output_of, quorate, start_single, stderr, stdout,
+    Client, Nodes, assert_contains, free_ports, output, output_of, quorate, start_waiting, stderr, stdout,
 };
 
 /// The text with CRLF: in UTF-8 with a byte order mark, and in both kinds of UTF-16, with and without one.
@@ -38,7 +38,7 @@ fn server_and_client_find_the_same_password_and_no_other() {
 
     let client = port.to_string();
     let path = file.to_str().unwrap();
-    let node = start_single(folder.path().join("n1"), port, &["--client-password-file", path]);
+    let node = start_waiting(folder.path().join("n1"), port, &["--client-password-file", path]);
 
     for bytes in [text.into()].into_iter().chain(encodings(text)) {
         fs::write(&file, &bytes).unwrap();

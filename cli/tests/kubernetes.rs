@@ -44,7 +44,20 @@ impl StatefulSet {
         for ordinal in 0..3 {
             set.start(ordinal);
         }
+        set.exec("quorate init ", "");
         set
+    }
+
+    /// Runs the page's command that begins with these words in pod 0. The `arguments` stand for `"$@"`.
+    fn exec(&self, beginning: &str, arguments: &str) {
+        let page = PAGE.replace("\\\n", " ");
+        let mut commands =
+            page.lines().filter_map(|line| line.trim().strip_prefix("kubectl exec quorate-0 -- "));
+        let command = commands.find(|command| command.starts_with(beginning)).unwrap();
+        let words = command.replace("\"$@\"", arguments).replace(" /secret", " pod-0/secret");
+
+        let ran = output_of(self.machines.quorate(1, words.strip_prefix("quorate ").unwrap()));
+        assert!(ran.status.success(), "{words}: {}", stderr(&ran));
     }
 
     fn mount_secret(&self) {
@@ -141,6 +154,7 @@ fn the_pods_of_the_manifest_bootstrap_and_survive_the_loss_of_each_volume() {
 
     for ordinal in 0..3 {
         set.replace(ordinal);
+        set.exec("quorate member ", &format!("replace-disk {ordinal} quorate-{ordinal}.quorate:7101"));
         set.wait_for_probes(ordinal);
         set.machines.wait_for_reply(1, &format!("quorate-{ordinal}.quorate"), "GET greeting", "hello");
     }

@@ -137,6 +137,10 @@ impl Machines {
         for node in &self.nodes {
             node.wait_for("ready node=");
         }
+
+        let access = "--authority certificates/ca.crt --password-file password";
+        let created = output_of(self.quorate(1, &format!("init --client {}:7001 {access}", host(1))));
+        assert!(created.status.success(), "{}", stderr(&created));
     }
 
     /// Sends a command from one machine to the node on another.

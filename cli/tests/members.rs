@@ -24,7 +24,8 @@ use tempfile::TempDir;
 use crate::{
     common::{
         Client, METRICS_PORT_OFFSET, Nodes, PEER_PORT_OFFSET, Process, assert_contains, eventually,
-        free_ports, http_get, output, output_of, quorate, stderr, stdout, success, wait_for_a_leader_among,
+        free_ports, http_get, init, output, output_of, quorate, stderr, stdout, success,
+        wait_for_a_leader_among,
     },
     exit_code::FAILURE,
 };
@@ -40,16 +41,21 @@ struct Cluster {
 }
 
 impl Cluster {
+    /// Reserves ports for the nodes up to `last`.
+    fn new(last: u16) -> Self {
+        let folder = tempfile::tempdir().unwrap();
+        Self { folder, port: free_ports(last), running: BTreeMap::new(), clients: Arc::default() }
+    }
+
     /// Starts the nodes from 1 to `count`, and reserves ports for others up to `last`.
     fn start(count: u16, last: u16) -> Self {
-        let folder = tempfile::tempdir().unwrap();
-        let port = free_ports(last);
-        let mut cluster = Self { folder, port, running: BTreeMap::new(), clients: Arc::default() };
+        let mut cluster = Self::new(last);
         let ids: Vec<u16> = (1..=count).collect();
         for id in &ids {
             cluster.start_member(*id, &ids);
         }
 
+        init(cluster.port);
         cluster.use_clients(&ids);
         for node in cluster.running.values() {
             wait_for_a_leader_among(node, &ids);
@@ -394,8 +400,6 @@ fn an_added_node_with_a_directory_of_an_earlier_cluster_is_rejected_until_that_i
     cluster.start_joining(4, &[1, 2, 3]);
     let add = format!("add 4 {}", cluster.peer(4));
     assert!(cluster.member(&add).status.success());
-    let met = || std::fs::read_to_string(cluster.folder.path().join("n4").join("PEERS")).ok();
-    eventually("all peers", || (met()?.lines().count() == 3).then_some(()));
 
     cluster.running.clear();
     for id in 1..=3 {
@@ -404,6 +408,7 @@ fn an_added_node_with_a_directory_of_an_earlier_cluster_is_rejected_until_that_i
     for id in 1..=3 {
         cluster.start_member(id, &[1, 2, 3]);
     }
+    init(cluster.port);
     for id in 1..=3 {
         eventually("a write", || {
             (Client::open(cluster.client(id))?.call(&["SET", "a", "new"])? == "OK").then_some(())
@@ -412,9 +417,7 @@ fn an_added_node_with_a_directory_of_an_earlier_cluster_is_rejected_until_that_i
 
     cluster.start_joining(4, &[1, 2, 3]);
     let mut adding = Process::start(quorate(&cluster.arguments(&add)));
-    for id in 1..=3 {
-        cluster.wait_for_log(id, "left over from an earlier installation");
-    }
+    cluster.wait_for_log(4, "belongs to another cluster");
 
     cluster.kill(4);
     std::fs::remove_dir_all(cluster.folder.path().join("n4")).unwrap();
@@ -442,6 +445,7 @@ fn a_node_without_its_initial_members_does_not_start_alone_and_is_rescued() {
     let dump = dump.to_str().unwrap();
     success("rescue", &[data.to_str().unwrap(), dump]);
     cluster.start_member(2, &[2]);
+    init(cluster.client(2));
     success("restore", &[dump, "--client", &cluster.client(2).to_string()]);
     assert_eq!(Client::open(cluster.client(2)).unwrap().call(&["GET", "a"]).as_deref(), Some("kept"));
 }
@@ -463,7 +467,7 @@ fn connect_without_a_notice(cluster: &Cluster) {
 
 #[test]
 fn a_peer_of_an_unsupported_version_is_logged_once_with_the_remedy() {
-    let mut cluster = Cluster::start(0, 2);
+    let mut cluster = Cluster::new(2);
     cluster.start_member(1, &[1, 2]);
     connect_without_a_notice(&cluster);
     connect_without_a_notice(&cluster);
@@ -471,6 +475,7 @@ fn a_peer_of_an_unsupported_version_is_logged_once_with_the_remedy() {
 
     // Once the peer is upgraded, it is accepted.
     cluster.start_member(2, &[1, 2]);
+    init(cluster.port);
     wait_for_a_leader_among(&cluster.running[&1], &[1, 2]);
 
     let log = cluster.running[&1].output();
@@ -622,7 +627,6 @@ fn the_view_of_a_lagging_node_does_not_count_as_a_reverted_change() {
 fn one_command_line_scales_a_cluster_from_three_nodes_to_five_and_back() {
     const THREE: [u16; 3] = [1, 2, 3];
     const FIVE: [u16; 5] = [1, 2, 3, 4, 5];
-    const FLAGS: [&str; 2] = ["--rejoin", "--no-bootstrap"];
 
     let call = |cluster: &Cluster, id: u16, words: &[&str], reply: &str| {
         eventually(reply, || (Client::open(cluster.client(id))?.call(words)? == reply).then_some(()));
@@ -630,7 +634,7 @@ fn one_command_line_scales_a_cluster_from_three_nodes_to_five_and_back() {
     let update = |cluster: &mut Cluster, peers: &[u16]| {
         for id in THREE.into_iter().rev() {
             cluster.running.remove(&id).unwrap().stop();
-            cluster.start_node(id, peers, &FLAGS);
+            cluster.start_member(id, peers);
             call(cluster, id, &["GET", "greeting"], "hello");
         }
     };
@@ -641,12 +645,11 @@ fn one_command_line_scales_a_cluster_from_three_nodes_to_five_and_back() {
 
     let mut cluster = Cluster::start(3, 5);
     call(&cluster, 1, &["SET", "greeting", "hello"], "OK");
-    update(&mut cluster, &THREE);
 
     // The second round uses the same ids again.
     for _ in 0..if is_full() { 2 } else { 1 } {
         for id in [4, 5] {
-            cluster.start_node(id, &FIVE, &FLAGS);
+            cluster.start_member(id, &FIVE);
         }
         for id in [4, 5] {
             change(&cluster, &format!("add {id} {}", cluster.peer(id)));

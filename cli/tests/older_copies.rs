@@ -103,9 +103,9 @@ fn both_sides_log_a_start_from_a_copy_of_two_restarts_ago() {
 }
 
 #[test]
-fn a_follower_from_an_older_copy_is_logged_and_counts_as_behind_until_it_has_rejoined() {
+fn a_follower_from_an_older_copy_is_logged_and_counts_as_behind_until_it_is_replaced() {
     // A new leader would let the follower catch up, so no election may begin by accident.
-    let mut nodes = Nodes::start_with(3, &["--rejoin", "--election-timeout=2s"]);
+    let mut nodes = Nodes::start_with(3, &["--election-timeout=2s"]);
     let leader = nodes.leader();
     let restored = leader % 3 + 1;
     let other = restored % 3 + 1;
@@ -130,6 +130,7 @@ fn a_follower_from_an_older_copy_is_logged_and_counts_as_behind_until_it_has_rej
     nodes.kill(restored);
     fs::remove_dir_all(nodes.data(restored)).unwrap();
     nodes.restart(restored);
-    eventually("a rejoin", || may_stop_other().then_some(()));
+    nodes.replace_disk(restored);
+    eventually("a quorum with the new directory", || may_stop_other().then_some(()));
     assert_eq!(nodes.running(leader).output().matches("has lost entries").count(), 1);
 }

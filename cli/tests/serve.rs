@@ -6,7 +6,7 @@ use std::{fs, net::TcpListener, path::Path, process::Output, time::UNIX_EPOCH};
 use crate::{
     common::{
         Client, METRICS_PORT_OFFSET, Nodes, PEER_PORT_OFFSET, Process, assert_contains, content, eventually,
-        free_ports, http_get, output, output_of, quorate, serve_single, start_single, stderr,
+        free_ports, http_get, output, output_of, quorate, serve_single, start_single, start_waiting, stderr,
     },
     exit_code::{FAILURE, USAGE},
 };
@@ -46,9 +46,12 @@ pub(crate) fn arguments_without_majority(data: &Path, port: u16) -> Vec<String> 
 
 #[test]
 fn a_node_without_a_majority_names_the_unreachable_nodes_once() {
-    let folder = tempfile::tempdir().unwrap();
-    let port = free_ports(3);
-    let node = Process::start(quorate(&arguments_without_majority(&folder.path().join("n1"), port)));
+    let mut nodes = Nodes::start(3);
+    for id in nodes.ids() {
+        nodes.kill(id);
+    }
+    let port = nodes.port;
+    let node = Process::start(quorate(&arguments_without_majority(&nodes.data(1), port)));
     let missing = "this node has no leader, and cannot connect to node 2, node 3\n";
     node.wait_for(missing);
 
@@ -100,7 +103,7 @@ fn a_node_whose_directory_is_deleted_stops_and_says_why() {
     eventually("a write", || (Client::open(port)?.call(&["SET", "a", "1"])? == "OK").then_some(()));
     fs::remove_dir_all(&data).unwrap();
     node.wait_for(&format!("error: the data directory {} was deleted", data.display()));
-    node.wait_for("--rejoin");
+    node.wait_for("quorate member replace-disk");
     assert_eq!(node.wait().code(), Some(FAILURE));
 }
 
@@ -296,14 +299,17 @@ fn a_directory_of_another_cluster_is_rejected_and_unchanged() {
 }
 
 #[test]
-fn another_member_list_is_rejected_and_the_data_is_kept() {
+fn another_member_list_changes_neither_the_members_nor_the_data() {
     let (_folder, data) = used_directory();
-    let output = failed_start(&data, free_ports(1), &["--peer", "2=7102"]);
-    assert_explains(&output, "belongs to a cluster of the nodes 1, not 1, 2", "pass --peer 1=ADDRESS;");
+    let port = free_ports(2);
+    let other = format!("2={}", port + 1 + PEER_PORT_OFFSET);
+    let node = Process::start(serve_single(&data, port, &["--peer", &other]));
+    node.wait_for("role=leader");
 
-    let port = free_ports(1);
-    let _node = start_single(&data, port, &[]);
-    assert_eq!(Client::open(port).unwrap().call(&["GET", "a"]).as_deref(), Some("1"));
+    let mut client = Client::open(port).unwrap();
+    assert_eq!(client.call(&["GET", "a"]).as_deref(), Some("1"));
+    let members = client.call(&["QUORATE", "MEMBERS"]).unwrap();
+    assert!(!members.contains("id=2"), "{members}");
 }
 
 #[test]
@@ -392,7 +398,7 @@ fn the_expiry_of_the_certificate_for_clients_is_in_the_log_and_the_metrics() {
 
     let metrics = (port + METRICS_PORT_OFFSET).to_string();
     let options = ["--metrics", &metrics, "--client-certificates", directory.path().to_str().unwrap()];
-    let node = start_single(directory.path().join("n1"), port, &options);
+    let node = start_waiting(directory.path().join("n1"), port, &options);
     assert_contains(&http_get(port + METRICS_PORT_OFFSET, "/metrics"), &metric(past));
 
     node.wait_for("certificate for clients, or an intermediate one, has expired");

@@ -12,6 +12,7 @@ use super::history::Recorder;
 use crate::{
     connection::{Connection, Credentials},
     info::{self, NodeInfo},
+    init,
     problem::Problem,
     process::{Layout, NodeEvent, NodeProcess},
 };
@@ -37,13 +38,15 @@ pub(super) struct Nodes {
 }
 
 impl Nodes {
-    /// Starts all nodes, and waits for their first leader.
+    /// Starts all nodes in a new directory, creates their cluster, and waits for their first leader.
     pub(super) async fn open(layout: Layout) -> Result<Self, Problem> {
         let (event_sender, events) = mpsc::unbounded_channel();
         let mut nodes = Self { layout, processes: BTreeMap::new(), event_sender, events };
         for id in nodes.ids() {
             nodes.start(id).await?;
         }
+        init::request(&nodes.layout.client(1).to_string(), &Credentials::default(), TIMEOUT).await?;
+
         let Leader { id, term } = nodes.wait_for_leader().await?;
         crate::terminal::print(format_args!("   Node {id} is the leader in term {term}."));
         Ok(nodes)

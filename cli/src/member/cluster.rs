@@ -50,26 +50,7 @@ impl Cluster {
     /// Sends the membership change to the leader if its address is known, because only the leader explains a
     /// rejection. Otherwise uses another node.
     pub(super) async fn change(&self, words: &[String]) -> Result<(), ChangeError> {
-        let Node { mut connection, view, .. } =
-            self.most_up_to_date().await.map_err(ChangeError::Rejected)?;
-        let command: Vec<&str> =
-            ["QUORATE", "MEMBERS"].into_iter().chain(words.iter().map(String::as_str)).collect();
-
-        match connection.call(&command).await {
-            Ok(Reply::Error(line)) if is_transient(&line) => Err(ChangeError::Transient(line)),
-            Ok(Reply::Error(line)) => {
-                let problem = Problem::new(line.strip_prefix("ERR ").unwrap_or(&line));
-                let needs_leader = line.contains("ask it directly");
-                Err(ChangeError::Rejected(match view.leader {
-                    Some(id) if needs_leader => {
-                        problem.hint(format!("node {id} is the leader: name it with --client"))
-                    }
-                    _ => problem,
-                }))
-            }
-            Ok(_) => Ok(()),
-            Err(error) => Err(ChangeError::Transient(error.to_string())),
-        }
+        self.most_up_to_date().await.map_err(ChangeError::Rejected)?.change(words).await
     }
 
     /// Connects to the node with this id.
@@ -84,8 +65,7 @@ impl Cluster {
         match node.view.leader {
             _ if node.view.leads => Ok(node),
             Some(id) => Err(not_found(id).append(", and it is the leader")),
-            None => Err(Problem::new("no reachable node knows a leader")
-                .hint("is a majority of the nodes running? `quorate status` shows them")),
+            None => Err(Problem::new("no reachable node knows a leader").hint(node.view.why_no_leader())),
         }
     }
 
@@ -145,6 +125,28 @@ impl Node {
         Ok(Self { address: address.to_owned(), connection, view })
     }
 
+    /// Sends `QUORATE MEMBERS` with these arguments.
+    pub(super) async fn change(&mut self, words: &[String]) -> Result<(), ChangeError> {
+        let command: Vec<&str> =
+            ["QUORATE", "MEMBERS"].into_iter().chain(words.iter().map(String::as_str)).collect();
+
+        match self.connection.call(&command).await {
+            Ok(Reply::Error(line)) if is_transient(&line) => Err(ChangeError::Transient(line)),
+            Ok(Reply::Error(line)) => {
+                let problem = Problem::new(line.strip_prefix("ERR ").unwrap_or(&line));
+                let needs_leader = line.contains("ask it directly");
+                Err(ChangeError::Rejected(match self.view.leader {
+                    Some(id) if needs_leader => {
+                        problem.hint(format!("node {id} is the leader: name it with --client"))
+                    }
+                    _ => problem,
+                }))
+            }
+            Ok(_) => Ok(()),
+            Err(error) => Err(ChangeError::Transient(error.to_string())),
+        }
+    }
+
     /// Sends a subcommand of `QUORATE`. The inner error is the node's reason for a failure.
     pub(super) async fn send_admin_command(&mut self, words: &[&str]) -> Result<Result<(), String>, Problem> {
         let address = &self.address;
@@ -157,6 +159,11 @@ impl Node {
             Err(reason) => Err(Problem::new(format!("{address}: {reason}"))
                 .hint("the node may still execute the command; a longer --timeout waits for it")),
         }
+    }
+
+    /// The members according to this node, as they were when it was identified.
+    pub(super) fn into_view(self) -> View {
+        self.view
     }
 
     /// The members according to this node, as they are now.

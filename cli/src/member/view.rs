@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, time::Duration};
 
 use serde::Serialize;
 
-use crate::terminal::format_count;
+use crate::{info::Waiting, terminal::format_count};
 
 /// How long a joining node may be unresponsive before that is reported.
 const UNRESPONSIVE_MAX: Duration = Duration::from_secs(2);
@@ -19,12 +19,13 @@ pub(crate) struct View {
     pub(super) leader: Option<u64>,
     term: u64,
     /// The log index of the latest membership change.
-    changed_at: u64,
+    pub(super) changed_at: u64,
     /// Whether no change is in progress.
     pub(super) settled: bool,
     /// The length of this node's log.
     #[serde(rename = "log")]
     log_length: u64,
+    waiting: Option<Waiting>,
     members: Vec<Member>,
 }
 
@@ -43,9 +44,8 @@ struct Member {
     /// The time since its last response. It is also `None` if the member has never responded to this leader.
     last_contact_ms: Option<u64>,
     receiving_snapshot: Option<bool>,
-    /// Whether it has lost its data directory and has not caught up.
-    #[serde(skip_serializing_if = "core::ops::Not::not")]
-    rejoining: bool,
+    /// Whether it runs with another data directory than the cluster knows. Only the leader reports that.
+    has_other_directory: bool,
 }
 
 impl View {
@@ -57,6 +57,7 @@ impl View {
         let number = |line: &str, name: &str| field(line, name)?.parse::<u64>().ok();
         let mut lines = text.lines();
         let header = lines.next()?;
+        let (header, message) = header.split_once(" message=").unwrap_or((header, ""));
         let member = |line: &str| {
             let id = number(line, "id")?;
             let state = field(line, "state")?;
@@ -69,7 +70,7 @@ impl View {
                 lag: number(line, "lag"),
                 last_contact_ms: number(line, "contact-ms"),
                 receiving_snapshot: number(line, "snapshot").map(|flag| flag == 1),
-                rejoining: number(line, "rejoining") == Some(1),
+                has_other_directory: number(line, "other-directory") == Some(1),
             })
         };
 
@@ -81,6 +82,7 @@ impl View {
             changed_at: number(header, "changed-at")?,
             settled: number(header, "settled")? == 1,
             log_length: number(header, "log")?,
+            waiting: field(header, "waiting").map(|reason| Waiting { reason, message: message.to_owned() }),
             members: lines.map(member).collect::<Option<_>>()?,
         })
     }
@@ -101,6 +103,22 @@ impl View {
         self.members.iter().any(|member| member.id == id && member.state != "leaving")
     }
 
+    /// Advice for a view without a leader.
+    pub(super) fn why_no_leader(&self) -> String {
+        match &self.waiting {
+            Some(waiting) => format!("node {}: {}", self.node, waiting.message),
+            None => "is a majority of the nodes running? `quorate status` shows them".to_owned(),
+        }
+    }
+
+    /// What an operator must do, as far as this node knows.
+    pub(super) fn warnings(&self) -> Vec<String> {
+        if self.waiting.is_some() {
+            return vec![self.why_no_leader()];
+        }
+        self.members.iter().filter(|member| member.has_other_directory).map(Member::advice).collect()
+    }
+
     /// Describes each member that is not among these nodes, with its address.
     pub(crate) fn describe_members_except(&self, nodes: &BTreeSet<u64>) -> Vec<String> {
         let others = self.members.iter().filter(|member| !nodes.contains(&member.id));
@@ -111,10 +129,12 @@ impl View {
     pub(super) fn progress_message(&self, elapsed: Duration) -> String {
         let is_overdue = elapsed > UNRESPONSIVE_MAX;
         match self.members.iter().find(|member| member.state == "joining") {
+            Some(member) if member.has_other_directory => member.advice(),
             Some(Member { id, log_length: None, address, .. }) if self.leads && is_overdue => {
-                format!("node {id} does not respond at {address} yet; was it started with --join?")
+                format!("node {id} does not respond at {address} yet; is it running? A new node needs --join")
             }
             Some(Member { id, .. }) => format!("node {id} is catching up"),
+            None if self.waiting.is_some() => self.why_no_leader(),
             None => "waiting for the change to commit".to_owned(),
         }
     }
@@ -135,31 +155,35 @@ impl View {
     }
 
     fn row(&self, member: &Member) -> [String; 5] {
-        let Member { id, state, address, log_length, lag, last_contact_ms, receiving_snapshot, rejoining } =
-            member;
+        let Member { id, state, address, log_length, lag, last_contact_ms, receiving_snapshot, .. } = member;
         let unknown = || "-".to_owned();
         let note = match log_length {
             _ if self.leader == Some(*id) => ", leader".to_owned(),
+            _ if member.has_other_directory => ", has another data directory".to_owned(),
             _ if *receiving_snapshot == Some(true) => ", receiving a snapshot".to_owned(),
             Some(length) if state == "joining" => {
                 format!(", has {} of {} log entries", format_count(*length), format_count(self.log_length))
             }
             _ => String::new(),
         };
-        let rejoining = if *rejoining { ", rejoining" } else { "" };
         let contact = match (last_contact_ms, lag) {
             (Some(ms), _) => format!("{} ms", format_count(*ms)),
             (None, Some(_)) => "never".to_owned(),
             (None, None) => unknown(),
         };
         let address = if address.is_empty() { unknown() } else { address.clone() };
-        [
-            id.to_string(),
-            address,
-            format!("{state}{rejoining}{note}"),
-            lag.map_or_else(unknown, format_count),
-            contact,
-        ]
+        [id.to_string(), address, format!("{state}{note}"), lag.map_or_else(unknown, format_count), contact]
+    }
+}
+
+impl Member {
+    /// For a member with another data directory.
+    fn advice(&self) -> String {
+        let Self { id, address, .. } = self;
+        format!(
+            "node {id} runs with another data directory than the cluster knows: correct its --data, or, if that \
+             directory is lost, run `quorate member replace-disk {id} {address}`"
+        )
     }
 }
 
@@ -203,8 +227,8 @@ node  address         state                                    lag  last contact
             view("id=4 state=joining address=d:1 lag=5000 snapshot=0\n").table().ends_with("5,000  never")
         );
 
-        let table = view("id=4 state=member address=d:1 lag=5000 snapshot=0 rejoining=1\n").table();
-        assert!(table.contains("member, rejoining"), "{table}");
+        let table = view("id=4 state=member address=d:1 lag=5000 snapshot=0 other-directory=1\n").table();
+        assert!(table.contains("member, has another data directory"), "{table}");
         assert_eq!(View::parse("# Server\nnode=1"), None);
     }
 }

@@ -11,10 +11,14 @@ use super::network::NetworkOptions;
 use crate::{problem::Problem, units};
 
 const EXAMPLES: &str = "\
-A cluster of three, each line in its own terminal:
+A cluster of three, each line in its own terminal. The last one is only for the first start:
   quorate serve --id 1 --data n1 --client 7001 --peer 1=7101 --peer 2=7102 --peer 3=7103
   quorate serve --id 2 --data n2 --client 7002 --peer 1=7101 --peer 2=7102 --peer 3=7103
   quorate serve --id 3 --data n3 --client 7003 --peer 1=7101 --peer 2=7102 --peer 3=7103
+  quorate init --client 7001
+
+A node with an empty data directory waits, and logs what to do. It never creates a cluster or takes the place of a \
+lost directory by itself.
 
 The node prints `ready …` when clients can connect, and `role …` when its role changes. After Ctrl-C, \
 SIGTERM or SIGHUP it transfers leadership, answers pending requests, syncs, and exits with code 0. An \
@@ -33,7 +37,6 @@ A fourth node for the first cluster. The second command adds it, and waits until
 /// Run one node in this process
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
-#[expect(clippy::struct_excessive_bools, reason = "these are independent flags of the command")]
 pub(crate) struct Options {
     /// Node id
     #[arg(long, value_name = "ID")]
@@ -48,19 +51,10 @@ pub(crate) struct Options {
     /// change the set of ids
     #[arg(long = "peer", value_name = "ID=ADDRESS", value_parser = units::id_and_address, required = true)]
     pub(crate) peers: Vec<(u64, String)>,
-    /// Join the running cluster that --peer names, instead of bootstrapping one; then run
+    /// Join the running cluster that --peer names, instead of being an initial member; then run
     /// `quorate member add` or `replace`
     #[arg(long)]
     pub(crate) join: bool,
-    /// Return under the same id if the data directory is lost; needs at least three --peer, all of which must be
-    /// up to bootstrap a cluster. If all lose their directories together, they start a new, empty cluster, unless
-    /// --no-bootstrap is set
-    #[arg(long)]
-    pub(crate) rejoin: bool,
-    /// Never start a new cluster: with an empty data directory, rejoin or join a running one, or else wait. Add it
-    /// on all nodes once the cluster runs
-    #[arg(long)]
-    pub(crate) no_bootstrap: bool,
     /// Address for Prometheus metrics (/metrics) and health checks (/ready, /health)
     #[arg(long, value_name = "ADDRESS", value_parser = units::listen_address)]
     pub(crate) metrics: Option<SocketAddr>,
@@ -146,10 +140,7 @@ impl Options {
                 .map_err(|_| Problem::new("--join needs a --peer for a member of the running cluster"))?;
         }
 
-        let mut network = self.network.network(self.id, peers)?;
-        network.rejoin = self.rejoin;
-        network.no_bootstrap = self.no_bootstrap;
-        Ok((network, config))
+        Ok((self.network.network(self.id, peers)?, config))
     }
 
     fn address_book(&self) -> Result<BTreeMap<NodeId, Address>, Problem> {

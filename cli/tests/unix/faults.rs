@@ -11,8 +11,8 @@ use tempfile::TempDir;
 use crate::{
     command::set,
     common::{
-        METRICS_PORT_OFFSET, PEER_PORT_OFFSET, Process, assert_contains, eventually, free_ports, quorate,
-        start_single, wait_for_a_leader_among,
+        METRICS_PORT_OFFSET, PEER_PORT_OFFSET, Process, assert_contains, eventually, free_ports, init,
+        quorate, start_single, wait_for_a_leader_among,
     },
 };
 
@@ -76,6 +76,7 @@ fn assert_logged_once(node: &Process, words: &str) -> String {
 fn nodes_connect_although_each_lookup_outlasts_the_handshake_timeout() {
     let cluster = FaultyCluster::new(2, "slow.invalid");
     let nodes = [1, 2].map(|id| cluster.start(id));
+    init(cluster.port);
     nodes[0].wait_until("a leader", |output| output.contains("leader=1") || output.contains("leader=2"));
 }
 
@@ -112,6 +113,7 @@ fn failing_lookups_are_logged_once_and_so_is_their_end() {
 fn a_hung_disk_is_logged_while_it_hangs() {
     let cluster = FaultyCluster::new(1, "127.0.0.1");
     let node = cluster.start(1);
+    init(cluster.port);
     set(cluster.port, "a");
 
     cluster.inject("frozen");
@@ -127,6 +129,7 @@ fn a_hung_disk_is_logged_while_it_hangs() {
 fn an_exceeded_quota_is_not_called_a_failing_disk() {
     let cluster = FaultyCluster::new(1, "127.0.0.1");
     let mut node = cluster.start(1);
+    init(cluster.port);
     set(cluster.port, "a");
 
     let mut client = TcpStream::connect(("127.0.0.1", cluster.port)).unwrap();
@@ -140,6 +143,7 @@ fn an_exceeded_quota_is_not_called_a_failing_disk() {
 fn each_port_logs_once_that_file_descriptors_are_exhausted() {
     let cluster = FaultyCluster::new(1, "127.0.0.1");
     let node = cluster.start(1);
+    init(cluster.port);
     set(cluster.port, "a");
 
     let pid = Pid::from_raw(node.id().try_into().unwrap());
@@ -157,25 +161,30 @@ fn each_port_logs_once_that_file_descriptors_are_exhausted() {
 }
 
 #[test]
-fn a_peer_of_another_cluster_is_logged_once() {
+fn a_peer_with_other_initial_members_is_logged_once() {
     let mut cluster = FaultyCluster::new(3, "127.0.0.1");
-    let other = cluster.start(2);
-    other.wait_for("ready node=");
+    let _others = [2, 3].map(|id| cluster.start(id));
 
-    // Node 1 gets a list of only two members, which makes it a node of another cluster.
     cluster.size = 2;
     let node = cluster.start(1);
+    node.wait_for("node 2 lists other initial members");
+    let mut creating = Process::start(quorate(&["init", "--client", &cluster.port.to_string()]));
+    creating.wait_for("restart them with the same --peer options");
+    assert_logged_once(&node, "lists other initial members");
 
-    node.wait_for("belongs to another cluster");
-    // By the time of this warning, the peer has announced its cluster several times.
-    node.wait_for("this node has no leader");
-    assert_logged_once(&node, "belongs to another cluster");
+    // The node has recorded the request, so a restart is the whole repair.
+    creating.kill();
+    drop(node);
+    cluster.size = 3;
+    let _node = cluster.start(1);
+    set(cluster.port, "a");
 }
 
 #[test]
 fn a_suspended_peer_is_logged_while_it_is_suspended() {
     let cluster = FaultyCluster::new(2, "127.0.0.1");
     let [node, peer] = [1, 2].map(|id| cluster.start(id));
+    init(cluster.port);
     wait_for_a_leader_among(&node, &[1, 2]);
 
     peer.signal("STOP");

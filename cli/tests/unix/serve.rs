@@ -11,7 +11,7 @@ use std::{
 
 use crate::{
     command::set,
-    common::{Process, TIMEOUT, free_ports, quorate, serve_single},
+    common::{Process, TIMEOUT, free_ports, init, quorate, serve_single},
     serve::arguments_without_majority,
 };
 
@@ -33,6 +33,7 @@ fn a_node_with_blocked_outputs_serves_and_stops() {
     assert_serves_and_stops_with_full_outputs(
         serve_single(folder.path().join("n1"), port, &["--log", "debug"]),
         port,
+        || init(port),
     );
 }
 
@@ -42,10 +43,10 @@ fn a_cluster_with_blocked_outputs_serves_and_stops() {
     let port = free_ports(3);
     let command =
         quorate(&["cluster", "--port", &port.to_string(), "--data", folder.path().to_str().unwrap()]);
-    assert_serves_and_stops_with_full_outputs(command, port);
+    assert_serves_and_stops_with_full_outputs(command, port, || {});
 }
 
-fn assert_serves_and_stops_with_full_outputs(mut command: Command, port: u16) {
+fn assert_serves_and_stops_with_full_outputs(mut command: Command, port: u16, after_start: impl FnOnce()) {
     let (_unread_output, output) = full_output();
     let (_unread_errors, errors) = full_output();
 
@@ -53,6 +54,7 @@ fn assert_serves_and_stops_with_full_outputs(mut command: Command, port: u16) {
     let (mut exit, input) = UnixStream::pair().unwrap();
     let mut process = Process::spawn(command.stdin(OwnedFd::from(input)).stdout(output).stderr(errors));
     drop(command);
+    after_start();
     set(port, "a");
     process.signal("TERM");
     exit.set_read_timeout(Some(TIMEOUT)).unwrap();

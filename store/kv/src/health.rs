@@ -11,7 +11,7 @@ use tokio::{
 };
 
 use crate::{
-    core::{Command, Failure},
+    core::{Command, Failure, Waiting},
     server::{Desk, RoleView},
 };
 
@@ -22,6 +22,7 @@ const LEADERLESS_MAX: Duration = Duration::from_secs(3);
 #[derive(Clone, Debug)]
 pub(crate) struct Health {
     pub(crate) role: watch::Receiver<RoleView>,
+    pub(crate) waiting: watch::Receiver<Option<Waiting>>,
     pub(crate) stopped: watch::Receiver<bool>,
     pub(crate) handle: Handle<Desk>,
 }
@@ -35,11 +36,8 @@ impl Health {
         } else if broken {
             Err("this node has stopped: it cannot read a snapshot, or its log conflicts with its leader's"
                 .to_owned())
-        } else if let Some(reason) = self.handle.why_rejoining() {
-            match self.one_way_clause() {
-                Some(clause) => Err(format!("{reason}; {clause}")),
-                None => Err(reason.to_owned()),
-            }
+        } else if let Some(waiting) = *self.waiting.borrow() {
+            Err(self.explain(waiting))
         } else if leader.is_none() {
             Err(self.why_leaderless())
         } else {
@@ -67,7 +65,7 @@ impl Health {
 
     fn lacks_only_a_leader(&self) -> bool {
         let RoleView { leader, broken, .. } = *self.role.borrow();
-        let is_running = !broken && !*self.stopped.borrow() && self.handle.why_rejoining().is_none();
+        let is_running = !broken && !*self.stopped.borrow() && self.waiting.borrow().is_none();
         is_running && leader.is_none()
     }
 
@@ -84,35 +82,34 @@ impl Health {
         }
     }
 
-    fn why_leaderless(&self) -> String {
-        let empty = self.handle.empty_peers();
-        if !empty.is_empty() {
-            return format!(
-                "this node has no leader, and these wait with an empty data directory: {}",
-                names(&empty)
-            );
+    /// A node that finds no cluster may only be unable to reach it.
+    fn explain(&self, waiting: Waiting) -> String {
+        match self.connection_problems() {
+            Some(problems) => format!("{waiting} ({problems})"),
+            None => waiting.to_string(),
         }
+    }
 
+    fn why_leaderless(&self) -> String {
+        match self.connection_problems() {
+            Some(problems) => format!("this node has no leader, and {problems}"),
+            None => "this node has no leader, although it has connections to and from all peers".to_owned(),
+        }
+    }
+
+    /// Names the peers that this node does not reach, and those that do not reach it.
+    fn connection_problems(&self) -> Option<String> {
         let mut clauses = Vec::new();
         let missing = self.handle.unreachable();
         if !missing.is_empty() {
             clauses.push(format!("cannot connect to {}", names(&missing)));
         }
-        clauses.extend(self.one_way_clause());
-
-        if clauses.is_empty() {
-            return "this node has no leader, although it has connections to and from all peers".to_owned();
+        let one_way = self.handle.one_way_peers();
+        if !one_way.is_empty() {
+            clauses.push(format!("these peers have not connected to it: {}", names(&one_way)));
         }
-        format!("this node has no leader, and {}", clauses.join("; "))
-    }
 
-    /// Names the peers that this node reaches, but that do not reach it.
-    fn one_way_clause(&self) -> Option<String> {
-        let peers = self.handle.one_way_peers();
-        if peers.is_empty() {
-            return None;
-        }
-        Some(format!("these peers have not connected to it: {}", names(&peers)))
+        if clauses.is_empty() { None } else { Some(clauses.join("; ")) }
     }
 
     /// Logs once that there is no leader, and once that there is one again, until the node ends.
@@ -125,8 +122,8 @@ impl Health {
                 Err(_elapsed) => {}
             }
 
-            // The host logs why a node with an empty directory waits.
-            if self.handle.why_rejoining().is_none() {
+            // Otherwise the desk has logged the reason.
+            if self.waiting.borrow().is_none() {
                 tracing::warn!("{}", self.why_leaderless());
             }
 

@@ -31,6 +31,7 @@ impl TestCluster {
         for node in NODES {
             cluster.start(node);
         }
+        cluster.lab.submit(NodeId(1), Command::NewCluster);
         cluster.advance(5_000);
         cluster
     }

@@ -19,6 +19,7 @@ fn a_large_command_causes_no_election() {
         let raft = quorate_raft::Config::new(id, Voters::majority(ids).unwrap());
         lab.start(id, Config::new(raft)).unwrap();
     }
+    lab.submit(ids[0], Command::NewCluster);
 
     let mut links = NarrowLinks::new(1_000_000, Message::bytes_bound);
     links.run(&mut lab, Duration::from_secs(3));

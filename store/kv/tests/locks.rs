@@ -188,12 +188,14 @@ pub(crate) async fn the_release_script_of_the_manual_is_accepted_in_any_layout()
     node.stop().await.unwrap();
 }
 
-/// Node 3 has never run. The first releases stored no cluster id, so an upgraded directory may have none.
+/// Node 3 is down. The first releases stored no cluster id, so an upgraded directory may have none.
 #[tokio::test]
 async fn a_majority_releases_locks_even_without_a_cluster_id() {
     let folder = tempfile::tempdir().unwrap();
+    for node in cluster(folder.path()).await {
+        node.stop().await.unwrap();
+    }
     let configs = configs(folder.path());
-    Node::start(configs[0].clone()).await.unwrap().stop().await.unwrap();
     std::fs::remove_file(configs[0].data.join("CLUSTER")).unwrap();
 
     let first = Node::start(configs[0].clone()).await.unwrap();

@@ -6,7 +6,7 @@ use tokio::{io::AsyncReadExt as _, net::TcpStream};
 
 use crate::{
     locks::expect_replies,
-    server::{connect, expect, send_concurrently, start},
+    server::{connect, create_cluster, expect, send_concurrently, start},
     session::configs,
 };
 
@@ -100,6 +100,7 @@ async fn a_deletion_on_one_node_frees_memory_for_a_transaction_on_another() {
         clients.push(connect(&node).await);
         nodes.push(node);
     }
+    create_cluster(&nodes).await;
 
     for round in 0..12 {
         let writer = round % 3;

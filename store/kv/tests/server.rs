@@ -12,7 +12,7 @@ pub(crate) mod stopping;
 use std::{collections::BTreeMap, net::SocketAddr, time::Duration};
 
 use quorate_host::Identity;
-use quorate_kv::{Node, NodeConfig};
+use quorate_kv::{Network, Node, NodeConfig};
 use quorate_machine::NodeId;
 use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _},
@@ -33,7 +33,22 @@ pub(crate) async fn start(change: impl FnOnce(&mut NodeConfig)) -> (Node, tempfi
     let folder = tempfile::tempdir().unwrap();
     let mut config = config(&folder);
     change(&mut config);
-    (Node::start(config).await.unwrap(), folder)
+    (start_new(Network::default(), config).await, folder)
+}
+
+/// Starts the only node of a new cluster.
+async fn start_new(network: Network, config: NodeConfig) -> Node {
+    let node = Node::start_on(network, config).await.unwrap();
+    create_cluster(std::slice::from_ref(&node)).await;
+    node
+}
+
+/// Creates a cluster of these nodes, and waits until each has a leader.
+pub(crate) async fn create_cluster(nodes: &[Node]) {
+    nodes[0].new_cluster().await.unwrap();
+    for node in nodes {
+        node.role().wait_for(|view| view.leader.is_some()).await.unwrap();
+    }
 }
 
 /// Sends all bytes, and expects exactly this reply. Fails at the first difference, without waiting for the

@@ -11,7 +11,7 @@ use tokio::{
     net::TcpStream,
 };
 
-use crate::server::{connect, expect, start};
+use crate::server::{connect, create_cluster, expect, start};
 
 /// The configurations of three nodes.
 pub(crate) fn configs(folder: &Path) -> Vec<NodeConfig> {
@@ -35,6 +35,7 @@ pub(crate) async fn cluster(folder: &Path) -> Vec<Node> {
     for config in configs(folder) {
         nodes.push(Node::start(config).await.unwrap());
     }
+    create_cluster(&nodes).await;
     nodes
 }
 

@@ -1,5 +1,5 @@
 //! Checks each history with porcupine-rs, and fails unless that confirms the verdict of our own checker.
-//! `cli/tests/rejoin/export.rs` writes the files, and `.ci/porcupine` runs both.
+//! `cli/tests/lost_disks/export.rs` writes the files, and `.ci/porcupine` runs both.
 #![allow(clippy::print_stdout, reason = "the output is the report")]
 
 mod model;

@@ -131,6 +131,7 @@ async fn a_dump_is_restored() {
 async fn assert_dump_is_restored(stored: &str) {
     let data = tempfile::tempdir().unwrap();
     let node = start(data.path(), 1).await;
+    node.new_cluster().await.unwrap();
     soon(dump::restore(node.client_address(), &path_of(stored))).await.unwrap();
     assert_replies(&node, &KEPT).await;
     assert_replies(&node, &KEPT_BY_1BE35DC3).await;
@@ -155,6 +156,7 @@ async fn assert_conflict_is_rescued(stored: &str) {
     let file = data.path().join("rescued.dump");
     rescue(&directory, &file).unwrap();
     let node = start(data.path(), 1).await;
+    node.new_cluster().await.unwrap();
     soon(dump::restore(node.client_address(), &file)).await.unwrap();
     assert_replies(&node, &[("GET shared", "$6\r\nbefore\r\n"), ("GET unique", "$4\r\nkept\r\n")]).await;
     soon(node.stop()).await.unwrap();

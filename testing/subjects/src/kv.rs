@@ -14,7 +14,7 @@ use quorate_kv::{
 };
 use quorate_machine::{Effect, EffectOf, NodeId, Rng, Tag};
 use quorate_quorum::Voters;
-use quorate_raft::{Index, Record};
+use quorate_raft::{Image, Index, Record};
 use quorate_sim::{
     Answers, App, Bounds, Call, Invariant, Linearizable, Marks, Plan, Portrait, Step, StepKind, Subject,
     View, generate,
@@ -54,6 +54,10 @@ impl Subject for Kv {
         // The store is only in memory, so it must ignore this.
         raft.applied = Index(plan.seed % 4);
         Config { snapshot_log_bytes_min: 300, snapshot_piece_bytes: 200, ..Config::new(raft) }
+    }
+
+    fn first_image(&self, id: NodeId, plan: &Plan) -> Image {
+        raft_spec::founded_image(id, plan.nodes.into())
     }
 
     fn app(&self, _: NodeId, _: &Plan) -> Client {

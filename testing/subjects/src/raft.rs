@@ -27,13 +27,14 @@ use core::time::Duration;
 
 use quorate_machine::NodeId;
 use quorate_quorum::Voters;
-use quorate_raft::{ClusterId, Config, Identity, Image, Index, Peer, RaftNode, Stage, WalId};
+use quorate_raft::{Config, Image, Index, RaftNode, WalId};
 use quorate_sim::{Invariant, Plan, View};
 
 use self::cluster::Protocol;
 pub use self::cluster::Service;
 pub use crate::plans::{self, DISK_TIMEOUT, ELECTION_TIMEOUT, HEARTBEAT};
-use crate::raft_spec::{self, Report, Settings};
+pub use crate::raft_spec::founded_image;
+use crate::raft_spec::{self, Report, Settings, image_with_wals};
 
 /// The interface of the replicated log, for the files that several clusters share.
 mod api {
@@ -134,22 +135,6 @@ fn voters(plan: &Plan) -> Voters {
 
 /// The WAL id of all initial members of a cluster that takes random messages, so that these fit any sender.
 const SHARED_WAL: WalId = WalId(7);
-
-/// The disk of node `id` in a cluster that the nodes up to `initial` have just created. It is empty on any other node.
-pub fn founded_image(id: NodeId, initial: u64) -> Image {
-    image_with_wals(id, initial, |node| WalId(100 + node.0))
-}
-
-fn image_with_wals(id: NodeId, initial: u64, wal_of: fn(NodeId) -> WalId) -> Image {
-    if id.0 > initial {
-        return Image::default();
-    }
-
-    let peer = |node| Peer { node, wal: wal_of(node) };
-    let initial = (1..=initial).map(NodeId).map(peer).collect();
-    let identity = Identity { own: peer(id), stage: Stage::Admitted, cluster: ClusterId(9), initial };
-    Image { identity: Some(identity), ..Image::default() }
-}
 
 impl Protocol for Cluster {
     fn first_image(&self, id: NodeId, plan: &Plan) -> Image {

@@ -26,7 +26,11 @@ impl Core {
             }
             Command::Transact { at_ms, transaction } => self.transact(now, tag, at_ms, transaction, out),
             Command::Clock { at_ms } => self.write(now, tag, at_ms, Vec::new(), out),
+            Command::NewCluster => self.new_cluster(now, tag, out),
             Command::Change(change) => self.submit(now, tag, ReplicaCommand::Change(change), out),
+            Command::ReplaceDisk(node, address) => {
+                self.submit(now, tag, ReplicaCommand::ReplaceVoterWal(node, address), out);
+            }
             Command::Move(address) => self.submit(now, tag, ReplicaCommand::Move(address), out),
             Command::HandOver => self.submit(now, tag, ReplicaCommand::HandOver, out),
             Command::TransferLeadership(to) => {
@@ -108,6 +112,14 @@ impl Core {
                 out.emit(Event::Answered { tag, replies });
             }
             _ => self.read(now, tag, at_ms, queries, out),
+        }
+    }
+
+    fn new_cluster(&mut self, now: Time, tag: Tag, out: &mut OutboxOf<Self>) {
+        if self.config.raft.voters.contains(self.config.raft.id) {
+            self.submit(now, tag, ReplicaCommand::NewCluster, out);
+        } else {
+            out.emit(Event::Failed { tag, failure: Failure::NotInitialMember });
         }
     }
 

@@ -8,7 +8,7 @@ use crate::{
     store::Usage,
 };
 
-pub(super) fn role(view: &RoleView) -> String {
+pub(super) fn role(view: &RoleView, is_waiting: bool) -> String {
     let leads = u64::from(view.role == quorate_raft::Role::Leader);
     let leader = view.leader.map_or(0, |id| id.0);
     Sample::page([
@@ -21,6 +21,12 @@ pub(super) fn role(view: &RoleView) -> String {
             view.leader.is_some().into(),
         ),
         Sample::new("quorate_term", "gauge", "The current Raft term.", view.term.0),
+        Sample::new(
+            "quorate_waits_for_operator",
+            "gauge",
+            "1 while this node has no leader because of a data directory; /ready says what to do.",
+            is_waiting.into(),
+        ),
     ])
 }
 

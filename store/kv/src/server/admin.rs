@@ -1,4 +1,4 @@
-//! `QUORATE TRANSFER`, `QUORATE OK-TO-STOP` and `QUORATE COMPACT`.
+//! The subcommands of `QUORATE` that are one command of the core, such as `INIT`, `TRANSFER` and `COMPACT`.
 
 use tokio::sync::oneshot;
 

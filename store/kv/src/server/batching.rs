@@ -119,6 +119,7 @@ mod tests {
             let raft = quorate_raft::Config::new(id, Voters::majority(ids).unwrap());
             lab.start(id, Config::new(raft)).unwrap();
         }
+        lab.submit(ids[0], Command::NewCluster);
         lab.run(Duration::from_secs(5));
 
         ids.sort_by_key(|id| lab.node(*id).unwrap().raft().status().role != Role::Leader);

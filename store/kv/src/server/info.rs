@@ -8,7 +8,7 @@ use quorate_raft::{Role, Status};
 
 use super::{Shared, role::Replication};
 use crate::{
-    core::{Core, Counters},
+    core::{Core, Counters, Waiting},
     glob,
     reply::Reply,
     store::Usage,
@@ -25,6 +25,7 @@ struct NodeState {
     committed: u64,
     applied: u64,
     is_catching_up: bool,
+    waiting: Option<Waiting>,
     usage: Usage,
     log_time_ms: u64,
     memory_bytes_max: u64,
@@ -96,6 +97,7 @@ impl NodeState {
             committed: core.committed().0,
             applied: core.applied().0,
             is_catching_up: core.is_catching_up(),
+            waiting: core.waiting(),
             usage: core.store().usage(),
             log_time_ms: core.store().log_time_ms(),
             memory_bytes_max: core.memory_bytes_max(),
@@ -155,6 +157,9 @@ fn replication(text: &mut String, _: &Shared, state: &NodeState) -> core::fmt::R
 
     write!(text, "raft_id:{}\r\nraft_role:{role}\r\nraft_term:{}\r\n", raft.id.0, raft.term.0)?;
     write!(text, "raft_leader:{}\r\n", raft.leader.map_or_else(|| "none".to_owned(), |id| id.0.to_string()))?;
+    if let Some(waiting) = state.waiting {
+        write!(text, "raft_waiting:{}\r\nraft_waiting_message:{waiting}\r\n", waiting.label())?;
+    }
     write!(text, "raft_committed:{}\r\nraft_applied:{}\r\n", state.committed, state.applied)?;
     write!(text, "raft_catching_up:{}\r\n", u8::from(state.is_catching_up))?;
     write!(text, "raft_first:{}\r\nraft_last:{}\r\n", raft.first.0, raft.last.index.0)?;

@@ -18,8 +18,9 @@ use crate::{
     reply::Reply,
 };
 
-const USAGE: &str = "ERR usage: QUORATE MEMBERS, QUORATE MEMBERS ADD id address, QUORATE MEMBERS REMOVE id, QUORATE MEMBERS \
-    REPLACE id new-id address, QUORATE TRANSFER [id], QUORATE OK-TO-STOP id, or QUORATE COMPACT";
+const USAGE: &str = "ERR usage: QUORATE INIT, QUORATE MEMBERS, QUORATE MEMBERS ADD id address, QUORATE MEMBERS REMOVE id, \
+    QUORATE MEMBERS REPLACE id new-id address, QUORATE MEMBERS REPLACE-DISK id address, \
+    QUORATE TRANSFER [id], QUORATE OK-TO-STOP id, or QUORATE COMPACT";
 
 /// The node addresses that this node was configured with.
 #[derive(Debug)]
@@ -35,6 +36,7 @@ pub(super) enum Request {
     Add(NodeId, Address),
     Remove(NodeId),
     Replace(NodeId, NodeId, Address),
+    ReplaceDisk(NodeId, Address),
     Admin(Command),
 }
 
@@ -48,6 +50,7 @@ pub(super) fn parse(words: &[Bytes]) -> Result<Request, Reply> {
     let [_, subcommand, rest @ ..] = words else { return Err(Reply::error(USAGE)) };
     let action = rest.first().map(|word| word.to_ascii_uppercase()).unwrap_or_default();
     match (subcommand.to_ascii_uppercase().as_slice(), action.as_slice(), rest) {
+        (b"INIT", _, []) => Ok(Request::Admin(Command::NewCluster)),
         (b"TRANSFER", _, []) => Ok(Request::Admin(Command::TransferLeadership(None))),
         (b"TRANSFER", _, [id]) => Ok(Request::Admin(Command::TransferLeadership(Some(node(id)?)))),
         (b"OK-TO-STOP", _, [id]) => Ok(Request::Admin(Command::OkToStop(node(id)?))),
@@ -58,6 +61,7 @@ pub(super) fn parse(words: &[Bytes]) -> Result<Request, Reply> {
         (b"MEMBERS", b"REPLACE", [_, id, new, at]) => {
             Ok(Request::Replace(node(id)?, node(new)?, address(at)?))
         }
+        (b"MEMBERS", b"REPLACE-DISK", [_, id, at]) => Ok(Request::ReplaceDisk(node(id)?, address(at)?)),
         _ => Err(Reply::error(USAGE)),
     }
 }
@@ -81,15 +85,25 @@ pub(super) async fn answer(shared: &Shared, request: Request) -> Reply {
         Request::Add(id, address) => change(shared, Some((id, address)), None).await,
         Request::Remove(id) => change(shared, None, Some(id)).await,
         Request::Replace(id, new, address) => change(shared, Some((new, address)), Some(id)).await,
+        Request::ReplaceDisk(id, address) => match check_address(shared, &address) {
+            Ok(()) => admin::answer(shared, Command::ReplaceDisk(id, address.to_string().into())).await,
+            Err(rejection) => rejection,
+        },
         Request::Admin(command) => admin::answer(shared, command).await,
     }
 }
 
+/// Returns the error line if this node may not connect to the address.
+fn check_address(shared: &Shared, address: &Address) -> Result<(), Reply> {
+    let Some(address) = address.to_socket() else { return Ok(()) };
+    shared.known.network.check(address).map_err(|error| Reply::Error(format!("ERR {error}").into()))
+}
+
 /// Replies as soon as the change has begun. Getting the log to a new member can take long.
 async fn change(shared: &Shared, add: Option<(NodeId, Address)>, remove: Option<NodeId>) -> Reply {
-    if let Some(address) = add.as_ref().and_then(|(_, address)| address.to_socket()) {
-        if let Err(error) = shared.known.network.check(address) {
-            return Reply::Error(format!("ERR {error}").into());
+    if let Some((_, address)) = &add {
+        if let Err(rejection) = check_address(shared, address) {
+            return rejection;
         }
     }
 
@@ -109,7 +123,9 @@ async fn change(shared: &Shared, add: Option<(NodeId, Address)>, remove: Option<
     }
 
     if added.is_some() && added == remove {
-        return Reply::error("ERR the new node needs another id: it cannot know the votes of the old one");
+        return Reply::error(
+            "ERR the new node needs another id; to keep the id, run `quorate member replace-disk`",
+        );
     }
 
     let add = add.map(|(id, address)| (id, address.to_string().into()));
@@ -137,7 +153,7 @@ fn describe(core: &Core, known: &BTreeMap<NodeId, Address>) -> String {
     let leader = status.leader.map_or_else(|| "none".to_owned(), |leader| leader.0.to_string());
 
     // Writing to a string cannot fail.
-    let _ = writeln!(
+    let _ = write!(
         text,
         "node={} leads={} leader={leader} term={} changed-at={} settled={} log={}",
         status.id.0,
@@ -147,8 +163,12 @@ fn describe(core: &Core, known: &BTreeMap<NodeId, Address>) -> String {
         u8::from(raft.are_members_settled()),
         status.last.index.0
     );
+    if let Some(waiting) = core.waiting() {
+        let _ = write!(text, " waiting={} message={waiting}", waiting.label());
+    }
+    text.push('\n');
 
-    for Member { id, role, progress, is_rejoining, .. } in core.members() {
+    for Member { id, role, progress, .. } in core.members() {
         let state = if role == MemberRole::Voter { "member" } else { role.as_str() };
         let _ = write!(text, "id={id} state={state} address={}", address_of(NodeId(id), members, known));
         if let Some(peer) = raft.progress().find(|peer| peer.id == NodeId(id) && peer.last_contact.is_some())
@@ -161,9 +181,9 @@ fn describe(core: &Core, known: &BTreeMap<NodeId, Address>) -> String {
             if let Some(since) = progress.last_contact {
                 let _ = write!(text, " contact-ms={}", since.as_millis());
             }
-        }
-        if is_rejoining {
-            text.push_str(" rejoining=1");
+            if progress.has_other_wal {
+                text.push_str(" other-directory=1");
+            }
         }
         text.push('\n');
     }

@@ -9,7 +9,7 @@ use tokio::{
     net::TcpStream,
 };
 
-use super::{config, connect, expect, expect_closed, start};
+use super::{config, connect, expect, expect_closed, start, start_new};
 
 #[tokio::test]
 pub(crate) async fn clients_change_from_one_password_to_the_next_while_the_node_runs() {
@@ -53,7 +53,7 @@ pub(crate) async fn commands_are_rejected_until_the_client_authenticates() {
     let folder = tempfile::tempdir().unwrap();
     let mut network = Network::default();
     network.client_password = Some(Password::new(b"secret"));
-    let node = Node::start_on(network, config(&folder)).await.unwrap();
+    let node = start_new(network, config(&folder)).await;
     let mut client = connect(&node).await;
     let no_auth = "NOAUTH Authentication required.";
     let wrong_password = "WRONGPASS invalid username-password pair or user is disabled.";
@@ -121,8 +121,7 @@ async fn beyond_loopback_clients_need_tls_and_a_password() {
     assert!(matches!(rejected, Err(StartError::HalfProtected { .. })), "there is no password");
 
     network.client_password = Some(Password::new(b"secret"));
-    let node =
-        Node::start_on(network, NodeConfig { client: all_interfaces, ..config(&folder) }).await.unwrap();
+    let node = start_new(network, NodeConfig { client: all_interfaces, ..config(&folder) }).await;
     let address = SocketAddr::from(([127, 0, 0, 1], node.client_address().port()));
 
     let socket = TcpStream::connect(address).await.unwrap();

@@ -4,7 +4,7 @@ use quorate_kv::{Network, Node, dump};
 use quorate_tls::Client;
 use tokio::io::AsyncWriteExt as _;
 
-use super::{access::certificate, config, connect, expect, start};
+use super::{access::certificate, config, connect, expect, start, start_new};
 
 #[tokio::test]
 async fn a_dump_names_the_cause_of_a_failed_connection() {
@@ -61,7 +61,7 @@ async fn concurrent_dumps_contain_every_earlier_write() {
 #[tokio::test]
 async fn acknowledged_writes_survive_a_restart_and_a_dump_holds_them() {
     let folder = tempfile::tempdir().unwrap();
-    let node = Node::start(config(&folder)).await.unwrap();
+    let node = start_new(Network::default(), config(&folder)).await;
     let mut client = connect(&node).await;
     expect(&mut client, b"MSET a 1 b 2\r\nEXPIREAT b 9999999999\r\nAPPEND c x\r\n", b"+OK\r\n:1\r\n:1\r\n")
         .await;

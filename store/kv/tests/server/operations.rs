@@ -1,12 +1,15 @@
 //! What operators use: the configuration, health checks, metrics and membership changes.
 
-use std::{collections::BTreeMap, net::SocketAddr};
+use std::net::SocketAddr;
 
-use quorate_host::Identity;
-use quorate_kv::{Network, Node, NodeConfig, node::StartError, server::Password};
+use quorate_kv::{
+    Network, Node,
+    node::{NewClusterError, StartError},
+    server::Password,
+};
 use quorate_machine::NodeId;
 
-use super::{any_port, config, connect, expect, page, start};
+use super::{any_port, config, connect, create_cluster, expect, page, start, start_new};
 use crate::session::configs_of;
 
 #[tokio::test]
@@ -38,28 +41,42 @@ async fn health_and_the_size_of_the_store_are_shown() {
     node.stop().await.unwrap();
 }
 
+#[tokio::test]
+async fn a_cluster_is_created_once_and_only_on_request() {
+    let folder = tempfile::tempdir().unwrap();
+    let mut config = config(&folder);
+    config.metrics = Some(any_port());
+    let node = Node::start(config.clone()).await.unwrap();
+    while !page(&node, "/health").await.contains("run `quorate init`") {}
+
+    assert_eq!(node.new_cluster().await, Ok(()));
+    expect(&mut connect(&node).await, b"SET a 1\r\n", b"+OK\r\n").await;
+    assert_eq!(node.new_cluster().await, Err(NewClusterError::Exists));
+    node.stop().await.unwrap();
+
+    let node = Node::start(config).await.unwrap();
+    let replies = b"-ERR the cluster exists already; nothing was changed\r\n$1\r\n1\r\n";
+    expect(&mut connect(&node).await, b"QUORATE INIT\r\nGET a\r\n", replies).await;
+    node.stop().await.unwrap();
+}
+
 /// Node 3 has a wrong address for the others, where nothing responds.
 #[tokio::test]
 async fn a_node_that_receives_from_its_leader_but_cannot_reach_it_is_not_ready() {
     let unresponsive = [(); 2].map(|()| std::net::TcpListener::bind(any_port()).unwrap());
-    let addresses = quorate_sim::ports::free_addresses::<3>().map(|address| address.parse().unwrap());
     let folder = tempfile::tempdir().unwrap();
-
+    let mut configs = configs_of::<3>(folder.path());
     let mut nodes = Vec::new();
-    for id in 1..=3 {
-        let mut peers: BTreeMap<_, _> = (1..).map(NodeId).zip(addresses).collect();
-        if id == 3 {
-            peers.extend(
-                (1..).map(NodeId).zip(unresponsive.iter().map(|socket| socket.local_addr().unwrap())),
-            );
-        }
-
-        let identity = Identity { cluster: "one-way".into(), node: NodeId(id) };
-        let mut config =
-            NodeConfig::new(identity, folder.path().join(id.to_string()), any_port(), peers).unwrap();
+    for config in &mut configs {
         config.metrics = Some(any_port());
-        nodes.push(Node::start(config).await.unwrap());
+        nodes.push(Node::start(config.clone()).await.unwrap());
     }
+    create_cluster(&nodes).await;
+
+    nodes.remove(2).stop().await.unwrap();
+    let mut third = configs.remove(2);
+    third.peers.extend((1..).map(NodeId).zip(unresponsive.iter().map(|socket| socket.local_addr().unwrap())));
+    nodes.push(Node::start(third).await.unwrap());
 
     wait_for_page(&nodes[0], "/ready", "200 OK").await;
     wait_for_page(&nodes[2], "/health", "200 OK").await;
@@ -103,11 +120,15 @@ async fn wait_for_page(node: &Node, path: &str, text: &str) -> String {
 }
 
 #[tokio::test]
-async fn a_new_store_removes_a_member_that_has_never_run() {
+async fn a_new_store_removes_a_member_that_has_stopped_after_the_first_start() {
     let folder = tempfile::tempdir().unwrap();
     let mut nodes = Vec::new();
-    for config in configs_of::<5>(folder.path()).into_iter().take(3) {
+    for config in configs_of::<5>(folder.path()) {
         nodes.push(Node::start(config).await.unwrap());
+    }
+    create_cluster(&nodes).await;
+    for node in nodes.drain(3..) {
+        node.stop().await.unwrap();
     }
 
     let mut client = connect(&nodes[0]).await;
@@ -124,14 +145,15 @@ pub(crate) async fn members_are_shown_and_changed_by_a_hidden_command() {
     let folder = tempfile::tempdir().unwrap();
     let mut network = Network::default();
     network.client_password = Some(Password::new(b"secret"));
-    let node = Node::start_on(network, config(&folder)).await.unwrap();
+    let node = start_new(network, config(&folder)).await;
     let mut client = connect(&node).await;
     expect(&mut client, b"QUORATE MEMBERS REMOVE 1\r\n", b"-NOAUTH Authentication required.\r\n").await;
     expect(&mut client, b"AUTH secret\r\nCOMMAND INFO quorate\r\n", b"+OK\r\n*1\r\n$-1\r\n").await;
 
     let usage =
-        b"-ERR usage: QUORATE MEMBERS, QUORATE MEMBERS ADD id address, QUORATE MEMBERS REMOVE id, \
-        QUORATE MEMBERS REPLACE id new-id address, QUORATE TRANSFER [id], QUORATE OK-TO-STOP id, or QUORATE COMPACT\r\n";
+        b"-ERR usage: QUORATE INIT, QUORATE MEMBERS, QUORATE MEMBERS ADD id address, QUORATE MEMBERS REMOVE id, \
+        QUORATE MEMBERS REPLACE id new-id address, QUORATE MEMBERS REPLACE-DISK id address, \
+        QUORATE TRANSFER [id], QUORATE OK-TO-STOP id, or QUORATE COMPACT\r\n";
 
     for wrong in [
         "QUORATE",
@@ -151,8 +173,15 @@ pub(crate) async fn members_are_shown_and_changed_by_a_hidden_command() {
             "ADD 2 192.0.2.1:1",
             "192.0.2.1:1 is not a loopback address: traffic is neither authenticated nor encrypted, so anyone who can reach the port could read and change all data",
         ),
+        (
+            "REPLACE-DISK 1 192.0.2.1:1",
+            "192.0.2.1:1 is not a loopback address: traffic is neither authenticated nor encrypted, so anyone who can reach the port could read and change all data",
+        ),
         ("REMOVE 2", "node 2 is not a member; the members are 1"),
-        ("REPLACE 1 1 127.0.0.1:1", "the new node needs another id: it cannot know the votes of the old one"),
+        (
+            "REPLACE 1 1 127.0.0.1:1",
+            "the new node needs another id; to keep the id, run `quorate member replace-disk`",
+        ),
         (
             "REMOVE 1",
             "a cluster has 1 to 64 voters, old and new ones together, with addresses of at most 255 bytes",

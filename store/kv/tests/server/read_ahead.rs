@@ -11,7 +11,7 @@ use tokio::{
     time::{MissedTickBehavior, interval, timeout},
 };
 
-use super::{access::certificate, any_port, config, connect, expect, page};
+use super::{access::certificate, any_port, config, connect, expect, page, start_new};
 
 /// The size of each request and reply, without its header.
 const VALUE_BYTES: usize = 16_000;
@@ -48,7 +48,7 @@ impl Server {
             network.client_certificate = Some(files);
         }
 
-        let node = Node::start_on(network, config).await.unwrap();
+        let node = start_new(network, config).await;
         Self { node, tls, _directory: directory }
     }
 

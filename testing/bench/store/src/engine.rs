@@ -153,6 +153,10 @@ impl Cluster {
                 .push(Process::start(Command::new(program).args(engine.arguments(server, &servers)), log)?);
         }
 
+        if matches!(engine, Engine::Quorate | Engine::Before) {
+            create_cluster(program, servers[0].client_port)?;
+        }
+
         let addresses = servers.iter().map(|server| loopback(server.client_port)).collect();
         let mut cluster = Self { engine, version, addresses, processes };
         cluster.leader().await?;
@@ -195,6 +199,19 @@ impl Cluster {
     pub(crate) fn cpu_time(&self) -> io::Result<CpuTime> {
         self.processes.iter().map(Process::cpu_time).sum()
     }
+}
+
+/// Runs `quorate init`, unless this is a build without that command, which creates its cluster by itself.
+fn create_cluster(program: &Path, client_port: u16) -> Result<(), Problem> {
+    if !Command::new(program).args(["help", "init"]).output()?.status.success() {
+        return Ok(());
+    }
+
+    let created = Command::new(program).args(["init", "--client", &client_port.to_string()]).output()?;
+    if !created.status.success() {
+        return Err(format!("quorate init: {}", String::from_utf8_lossy(&created.stderr)).into());
+    }
+    Ok(())
 }
 
 async fn is_leader(engine: Engine, address: SocketAddr) -> Result<bool, Problem> {

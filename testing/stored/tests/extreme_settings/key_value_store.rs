@@ -1,5 +1,7 @@
 //! The example store, which passes its settings on to a `Replica`.
 
+use core::mem;
+
 use quorate_kv::{
     Operation, Query,
     core::{Command, Config, Core, Event},
@@ -9,7 +11,9 @@ use quorate_machine::{Lab, NodeId};
 use super::{Started, Trial, Workload, check, payload, raft};
 
 #[derive(Default)]
-struct Cluster;
+struct Cluster {
+    is_created: bool,
+}
 
 impl Workload for Cluster {
     type Machine = Core;
@@ -24,6 +28,9 @@ impl Workload for Cluster {
         trial.vary("snapshot_piece_bytes", &mut config.snapshot_piece_bytes);
 
         lab.start(id, config)?;
+        if !mem::replace(&mut self.is_created, true) {
+            lab.submit(id, Command::NewCluster);
+        }
         Ok(())
     }
 
@@ -38,7 +45,7 @@ impl Workload for Cluster {
     }
 
     fn is_success(_: NodeId, event: &Event) -> bool {
-        matches!(event, Event::Answered { .. })
+        matches!(event, Event::Answered { replies, .. } if !replies.is_empty())
     }
 }
 

@@ -7,7 +7,10 @@ use quorate_replica::Member;
 use tokio::sync::watch;
 
 use super::publish_if_changed;
-use crate::{core::Core, store::Usage};
+use crate::{
+    core::{Core, Waiting},
+    store::Usage,
+};
 
 /// The interval between updates of [`Progress`]. Listing the members in every turn would slow down commands.
 const SAMPLE_EVERY: Duration = Duration::from_millis(20);
@@ -35,13 +38,19 @@ pub(crate) struct Progress {
 pub(super) struct Metrics {
     gauges: watch::Sender<Gauges>,
     progress: watch::Sender<Progress>,
+    waiting: watch::Sender<Option<Waiting>>,
     /// When `progress` is updated next.
     sample_at: Time,
 }
 
 impl Metrics {
     pub(super) fn new() -> Self {
-        Self { gauges: watch::Sender::default(), progress: watch::Sender::default(), sample_at: Time::ZERO }
+        Self {
+            gauges: watch::Sender::default(),
+            progress: watch::Sender::default(),
+            waiting: watch::Sender::default(),
+            sample_at: Time::ZERO,
+        }
     }
 
     pub(super) fn gauges(&self) -> watch::Receiver<Gauges> {
@@ -52,12 +61,17 @@ impl Metrics {
         self.progress.subscribe()
     }
 
+    pub(super) fn waiting(&self) -> watch::Receiver<Option<Waiting>> {
+        self.waiting.subscribe()
+    }
+
     /// Publishes the state after a turn.
     pub(super) fn publish(&mut self, now: Time, core: &Core) {
         self.sample_progress(now, core);
 
         let gauges = Gauges { usage: core.store().usage(), is_disk_full: core.is_disk_full() };
         publish_if_changed(&self.gauges, gauges);
+        publish_if_changed(&self.waiting, core.waiting());
     }
 
     fn sample_progress(&mut self, now: Time, core: &Core) {

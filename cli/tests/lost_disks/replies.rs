@@ -15,7 +15,8 @@ use crate::common::{Nodes, content};
 const PATIENCE: &str = "--outcome-timeout=10s";
 const WAITING_CLIENTS: usize = 10;
 
-/// Restarts all nodes, this one first, so that new clients send it commands before it can catch up.
+/// Restarts all nodes, this one first, so that new clients send it commands before it can catch up. If its
+/// directory is empty, it is replaced meanwhile.
 fn restart_with_waiting_clients(nodes: &mut Nodes, id: u16, load: &Load) {
     let others: Vec<u16> = nodes.ids().filter(|other| *other != id).collect();
     for other in &others {
@@ -36,17 +37,17 @@ fn restart_with_waiting_clients(nodes: &mut Nodes, id: u16, load: &Load) {
         for other in others {
             nodes.restart(other);
         }
+        nodes.replace_disk(id);
     });
 }
 
 #[test]
 fn clients_that_wait_for_a_wiped_node_get_their_own_replies() {
-    check_under_load(&mut Nodes::start_with(3, &["--rejoin", PATIENCE]), |nodes, load| {
+    check_under_load(&mut Nodes::start_with(3, &[PATIENCE]), |nodes, load| {
         load.wait_for_writes_on_each(nodes);
         for id in nodes.ids().filter(|id| is_full() || *id == 1) {
             wipe(nodes, id);
             restart_with_waiting_clients(nodes, id, load);
-            nodes.running(id).wait_for("this node has rejoined the cluster");
             load.wait_for_writes_on_each(nodes);
         }
     });

@@ -1,0 +1,138 @@
+//! The first start of a cluster.
+
+use std::fs;
+
+use crate::{
+    command::set,
+    common::{
+        Client, Files, METRICS_PORT_OFFSET, Nodes, Process, assert_contains, eventually, free_ports,
+        http_get, output, output_of, quorate, serve_single, start_waiting, stderr, stdout, success,
+    },
+    exit_code::{FAILURE, USAGE},
+};
+
+const ADVICE: &str = "if the cluster is new, run `quorate init` once";
+
+#[test]
+fn a_single_node_waits_for_init_and_says_so_everywhere() {
+    let files = Files::new();
+    let port = free_ports(1);
+    let address = port.to_string();
+    let metrics = port + METRICS_PORT_OFFSET;
+    let options = ["--metrics", &metrics.to_string(), "--outcome-timeout=1s"];
+    let node = start_waiting(files.path("n1"), port, &options);
+    node.wait_for(ADVICE);
+
+    let reply = Client::open(port).unwrap().call(&["SET", "key", "lost"]).unwrap();
+    assert!(reply.starts_with("-CLUSTERDOWN"), "{reply}");
+    assert_contains(&reply, ADVICE);
+    for path in ["/health", "/ready"] {
+        let page = http_get(metrics, path);
+        assert!(page.starts_with("HTTP/1.1 503 "), "{page}");
+        assert_contains(&page, ADVICE);
+    }
+    let gauge = "\nquorate_waits_for_operator 1\n";
+    assert_contains(&http_get(metrics, "/metrics"), gauge);
+    assert_contains(&stderr(&output(&["status", "--client", &address])), ADVICE);
+    assert_contains(&stderr(&output(&["member", "list", "--client", &address])), ADVICE);
+
+    assert_eq!(success("init", &["--client", &address]), "the new cluster serves\n");
+    assert_eq!(Client::open(port).unwrap().call(&["GET", "key"]).as_deref(), Some("(nil)"));
+    assert!(!http_get(metrics, "/metrics").contains(gauge));
+    assert_eq!(node.output().matches(ADVICE).count(), 1, "{}", node.output());
+}
+
+#[test]
+fn init_names_the_missing_member_and_changes_no_existing_cluster() {
+    let mut nodes = Nodes::new(3, &[]);
+    let mut init = Process::start(quorate(&["init", "--client", &nodes.address(1), "--timeout=60s"]));
+    nodes.restart(1);
+    nodes.restart(2);
+    init.wait_for("the new cluster waits for node 3");
+
+    nodes.restart(3);
+    assert!(init.wait().success(), "{}", init.output());
+    set(nodes.port, "key");
+
+    for id in nodes.ids() {
+        let again = output(&["init", "--client", &nodes.address(id)]);
+        assert_eq!(again.status.code(), Some(FAILURE));
+        assert_contains(&stderr(&again), "the cluster exists already; nothing was changed");
+    }
+    eventually("a read", || nodes.client(3).call(&["GET", "key"]).filter(|value| value == "1"));
+}
+
+#[test]
+fn init_fails_once_an_empty_node_finds_its_cluster() {
+    let mut nodes = Nodes::start(3);
+    for id in nodes.ids() {
+        nodes.kill(id);
+    }
+    fs::remove_dir_all(nodes.data(3)).unwrap();
+    nodes.restart(3);
+    let mut init = Process::start(quorate(&["init", "--client", &nodes.address(3)]));
+    init.wait_for("the new cluster waits for node 1");
+
+    nodes.restart(1);
+    nodes.restart(2);
+    assert_eq!(init.wait().code(), Some(FAILURE));
+    init.wait_for("the cluster exists already");
+    init.wait_for("quorate member replace-disk 3");
+}
+
+#[test]
+fn init_takes_tls_and_a_password() {
+    let files = Files::new();
+    success("certificate", &["1=127.0.0.1", "--folder", &files.name("certificates")]);
+    let password = files.write("password", "open sesame\n");
+    let certificates = files.name("certificates/node-1");
+    let port = free_ports(1);
+    let options = ["--client-certificates", &certificates, "--client-password-file", &password];
+    let _node = start_waiting(files.path("n1"), port, &options);
+
+    let address = port.to_string();
+    let authority = files.name("certificates/ca.crt");
+    let init = ["init", "--client", &address, "--authority", &authority, "--password-file", &password];
+    assert_contains(&stderr(&output(&init[..3])), "the node requires TLS");
+    assert_contains(&stderr(&output(&init[..5])), "NOAUTH");
+    assert_eq!(stdout(&output(&init)), "the new cluster serves\n");
+}
+
+#[test]
+fn a_joining_node_creates_no_cluster() {
+    let files = Files::new();
+    let port = free_ports(1);
+    let member = format!("2={}", free_ports(1));
+    let _node = start_waiting(files.path("n1"), port, &["--join", "--peer", &member]);
+
+    let rejected = output(&["init", "--client", &port.to_string()]);
+    assert_contains(&stderr(&rejected), "this node was started with --join");
+    assert_contains(&stderr(&rejected), "quorate member add 1");
+}
+
+#[test]
+fn the_local_cluster_is_not_created_in_directories_that_were_there() {
+    let files = Files::new();
+    for id in 1..=3 {
+        fs::create_dir_all(files.path(&format!("data/n{id}"))).unwrap();
+    }
+    let port = free_ports(3).to_string();
+    let cluster = Process::start(quorate(&["cluster", "--port", &port, "--data", &files.name("data")]));
+    cluster.wait_for("Try it from another terminal");
+    cluster.wait_for(ADVICE);
+
+    success("init", &["--client", &port]);
+}
+
+#[test]
+fn the_options_of_the_last_release_fail_with_their_remedy() {
+    let files = Files::new();
+    for (option, remedy) in
+        [("--rejoin", "`quorate member replace-disk`"), ("--no-bootstrap", "`quorate init`")]
+    {
+        let failed = output_of(serve_single(files.path("n1"), free_ports(1), &[option]));
+        assert_eq!(failed.status.code(), Some(USAGE));
+        assert_contains(&stderr(&failed), remedy);
+        assert!(!stderr(&failed).contains("a similar argument"), "{}", stderr(&failed));
+    }
+}
