@@ -15,6 +15,7 @@ use quorate_paxos::{
     registers,
     synod::Ballot,
 };
+use quorate_subjects::paxos::log::{founded_lab, unnamed};
 
 const SECOND: Duration = Duration::from_secs(1);
 const IDS: [NodeId; 3] = [NodeId(1), NodeId(2), NodeId(3)];
@@ -33,7 +34,7 @@ fn progress(lab: &Lab<Log>, leader: NodeId, id: NodeId) -> Progress {
 
 #[test]
 fn progress_follows_a_node_from_unreachable_over_a_snapshot_to_caught_up() {
-    let mut lab = Lab::<Log>::new();
+    let mut lab = founded_lab(&IDS);
     let late = IDS[2];
     for id in &IDS[..2] {
         lab.start(*id, config(*id)).unwrap();
@@ -53,7 +54,7 @@ fn progress_follows_a_node_from_unreachable_over_a_snapshot_to_caught_up() {
     assert_eq!(seen(&lab, late), (Index(0), None, false));
 
     lab.submit(leader, Command::Compact { upto: Index(1), state: "state".into() });
-    lab.lose(|_, _, message| matches!(message.body, Body::Part { .. }));
+    lab.lose(|_, _, message| matches!(message.body, Body::Part(_)));
     lab.start(late, config(late)).unwrap();
     lab.run(SECOND);
     assert_eq!(seen(&lab, late), (Index(0), Some(true), true));
@@ -81,7 +82,7 @@ fn no_encoded_message_or_record_exceeds_the_limit() {
     let config = |id| Config { voters: voters.clone(), ..config(id) }.with_max_message_bytes(LIMIT);
     let up = &ids[..33];
     let late = ids[33];
-    let mut lab = Lab::<Log>::new();
+    let mut lab = founded_lab(voters.ids());
     let largest = Rc::new(Cell::new(0));
     let measured = largest.clone();
     lab.lose(move |_, _, message| {
@@ -139,7 +140,7 @@ fn an_election_timeout_raises_the_other_timeouts_and_suits_a_long_link() {
     assert!(config(IDS[0]).with_election_timeout(Duration::ZERO).validate().is_err());
 
     // With the default timeouts for the disk and for commands, this write would fail.
-    let mut lab = Lab::<Log>::new();
+    let mut lab = founded_lab(&IDS);
     lab.delay(|_, _, _| SECOND);
     for id in IDS {
         lab.delay_disk(id, 2 * SECOND);
@@ -192,7 +193,7 @@ fn joint_voters_with_the_largest_ids_fit_the_size_bound_of_their_entry() {
         let ids: Vec<_> = (0..count).map(|nth| NodeId(u64::MAX - nth)).collect();
         let voters = Voters::joint(ids.clone(), ids).unwrap();
         let ballot = Ballot { round: u64::MAX, node: NodeId(u64::MAX) };
-        let entry = Entry { ballot, payload: Payload::Voters(voters.into()) };
+        let entry = Entry { ballot, payload: Payload::Voters(unnamed(voters)) };
 
         let encoded = postcard::to_allocvec(&entry).unwrap().len();
         assert!(encoded <= entry.bytes_bound(), "{count} voters take {encoded} bytes");
@@ -210,7 +211,7 @@ fn a_payload_is_empty_only_without_bytes() {
 fn debug_output_has_the_position_and_the_size_of_large_data_but_not_all_its_bytes() {
     let ballot = Ballot { round: 7, node: NodeId(2) };
     let data = Bytes::from(vec![b'x'; 1_000]);
-    let epoch = Epoch { since: Index::ZERO, voters: Voters::majority(IDS).unwrap().into() };
+    let epoch = Epoch { since: Index::ZERO, voters: unnamed(Voters::majority(IDS).unwrap()) };
     let snapshot =
         format!("{:?}", Snapshot::new(LogId { ballot, index: Index(45) }, epoch, vec![data.clone()]));
     let entry = format!("{:?}", Entry { ballot, payload: Payload::Data(data) });

@@ -5,12 +5,14 @@ use core::time::Duration;
 
 use quorate_paxos::{
     Bytes, Durable, Effect, Lab, NodeId, Seed, Stepper, Time, Voters,
+    identity::Envelope,
     log::{
-        Body, Command, Config, Entries, Entry, Epoch, Event, Image, Index, Log, LogId, Message, Payload,
+        Body, Chunk, Command, Config, Entries, Entry, Epoch, Event, Index, Log, LogId, Message, Payload,
         Refusal, Role, Snapshot,
     },
     synod::Ballot,
 };
+use quorate_subjects::paxos::log::{founded_lab, image_of_last_release, unnamed};
 
 const SECOND: Duration = Duration::from_secs(1);
 const IDS: [NodeId; 3] = [NodeId(1), NodeId(2), NodeId(3)];
@@ -21,7 +23,7 @@ fn config(id: NodeId, log_bytes_max: usize) -> Config {
 
 /// A cluster with one committed entry, its leader, and the followers.
 fn cluster() -> (Lab<Log>, NodeId, Vec<NodeId>) {
-    let mut lab = Lab::<Log>::new();
+    let mut lab = founded_lab(&IDS);
     for id in IDS {
         lab.start(id, config(id, 1_000_000)).unwrap();
     }
@@ -111,7 +113,7 @@ fn a_list_of_four_gibibytes_is_too_large() {
 
 #[test]
 fn the_size_of_a_snapshot_does_not_wrap_around() {
-    let epoch = Epoch { since: Index::ZERO, voters: Voters::majority(IDS).unwrap().into() };
+    let epoch = Epoch { since: Index::ZERO, voters: unnamed(Voters::majority(IDS).unwrap()) };
     let snapshot = Snapshot::new(LogId::ZERO, epoch, four_gibibytes());
     assert!(snapshot.bytes() >= u32::MAX as usize, "{snapshot:?}");
 }
@@ -123,7 +125,7 @@ pub(crate) fn a_follower_that_restarts_with_a_full_log_catches_up() {
     let [leader, small, _] = IDS;
     let voters = Voters::majority(IDS).unwrap();
     let small_config = Config { log_bytes_max: 2 << 20, ..Config::new(small, voters.clone()) };
-    let mut lab = Lab::<Log>::new();
+    let mut lab = founded_lab(&IDS);
     lab.lose(move |from, _, message| from == small && message.body == Body::PreVote);
     lab.start(leader, Config::new(leader, voters)).unwrap();
     lab.start(small, small_config.clone()).unwrap();
@@ -158,7 +160,7 @@ pub(crate) fn a_follower_that_restarts_with_a_full_log_catches_up() {
 pub(crate) fn a_full_follower_that_has_missed_a_membership_change_catches_up() {
     let [leader, small, _] = IDS;
     let voters = Voters::majority(IDS).unwrap();
-    let mut lab = Lab::<Log>::new();
+    let mut lab = founded_lab(&IDS);
     lab.lose(move |from, _, message| from != leader && message.body == Body::PreVote);
     for id in IDS {
         lab.start(id, Config::new(id, voters.clone())).unwrap();
@@ -187,7 +189,7 @@ pub(crate) fn a_full_follower_acknowledges_its_entries_again_after_a_restart() {
     let [leader, small, _] = IDS;
     let voters = Voters::majority(IDS).unwrap();
     let small_config = Config { log_bytes_max: 10_000, ..Config::new(small, voters.clone()) };
-    let mut lab = Lab::<Log>::new();
+    let mut lab = founded_lab(&IDS);
     lab.lose(move |from, _, message| from == small && message.body == Body::PreVote);
     lab.start(leader, Config::new(leader, voters)).unwrap();
     lab.start(small, small_config.clone()).unwrap();
@@ -213,12 +215,19 @@ pub(crate) fn a_full_follower_acknowledges_its_entries_again_after_a_restart() {
 #[test]
 fn a_snapshot_near_the_highest_index_is_ignored() {
     let mut node = Stepper::new(
-        Log::recover(config(IDS[0], 500), Image::default(), Seed::from_parts(7, 0), Time::ZERO).unwrap(),
+        Log::recover(config(IDS[0], 500), image_of_last_release(), Seed::from_parts(7, 0), Time::ZERO)
+            .unwrap(),
     );
     let last = LogId { ballot: Ballot { round: 1, node: IDS[1] }, index: Index::END.previous() };
-    let epoch = Epoch { since: Index::ZERO, voters: Voters::majority(IDS).unwrap().into() };
-    let body = Body::Part { last, epoch, part: 0, parts: 1, bytes: "state".into() };
-    let message = Message { epoch: Index::ZERO, ballot: last.ballot, committed: last.index, body };
+    let epoch = Epoch { since: Index::ZERO, voters: unnamed(Voters::majority(IDS).unwrap()) };
+    let body = Body::Part(Box::new(Chunk { last, epoch, part: 0, parts: 1, bytes: "state".into() }));
+    let message = Message {
+        envelope: Envelope::ZERO,
+        epoch: Index::ZERO,
+        ballot: last.ballot,
+        committed: last.index,
+        body,
+    };
     node.receive(Time::ZERO, IDS[1], message);
     while node.poll(Time::ZERO).is_some() {}
 
@@ -231,7 +240,11 @@ fn a_snapshot_near_the_highest_index_is_ignored() {
 fn accept(node: &mut Stepper<Log>, ballot: Ballot, prev: LogId, count: usize, found: Index) -> Index {
     let entry = Entry { ballot, payload: Payload::Data(vec![0; 100].into()) };
     let body = Body::Accept { prev, entries: Entries::from(vec![entry; count]), found };
-    node.receive(Time::ZERO, ballot.node, Message { epoch: Index::ZERO, ballot, committed: Index(1), body });
+    node.receive(
+        Time::ZERO,
+        ballot.node,
+        Message { envelope: Envelope::ZERO, epoch: Index::ZERO, ballot, committed: Index(1), body },
+    );
 
     let mut acknowledged = Index::ZERO;
     while let Some(effect) = node.poll(Time::ZERO) {
@@ -250,8 +263,9 @@ pub(crate) fn a_full_follower_acknowledges_no_entries_without_a_vote() {
     let old = Ballot { round: 1, node: IDS[0] };
     let new = Ballot { round: 2, node: IDS[2] };
     let config = Config { log_bytes_max: 500, ..Config::new(IDS[1], Voters::majority(IDS).unwrap()) };
-    let mut node =
-        Stepper::new(Log::recover(config, Image::default(), Seed::from_parts(7, 0), Time::ZERO).unwrap());
+    let mut node = Stepper::new(
+        Log::recover(config, image_of_last_release(), Seed::from_parts(7, 0), Time::ZERO).unwrap(),
+    );
     assert_eq!(accept(&mut node, old, LogId::ZERO, 10, Index::ZERO), Index(10));
 
     // The next leader has found those ten entries, and adds one. Its heartbeat follows.
@@ -303,7 +317,7 @@ fn settings_and_the_start_of_a_log_are_accepted_up_to_their_limits() {
 
     let bootstraps = |round, index| {
         let last = LogId { ballot: Ballot { round, node: IDS[0] }, index: Index(index) };
-        alone().bootstrap(last, "state").is_ok()
+        alone().bootstrap(last, "state", Seed::from_parts(1, 0)).is_ok()
     };
     assert_limit("the first index", |excess: u64| bootstraps(1, FIRST_INDEX_MAX + excess));
     assert_limit("the first round", |excess: u64| bootstraps(FIRST_ROUND_MAX + excess, 1));
@@ -312,7 +326,7 @@ fn settings_and_the_start_of_a_log_are_accepted_up_to_their_limits() {
 #[test]
 fn proposals_are_accepted_up_to_their_limits() {
     let accepts = |config: Config, commands: Vec<Command>| {
-        let mut lab = Lab::<Log>::new();
+        let mut lab = founded_lab(&IDS[..1]);
         lab.start(IDS[0], config).unwrap();
         lab.run(SECOND);
         for command in commands {

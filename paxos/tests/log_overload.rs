@@ -11,6 +11,7 @@ use quorate_paxos::{
 use quorate_sim::overload::{
     Clients, Cluster, Ended, IDS, Scenario, Snapshots, Workload, mean_latency_with_loss,
 };
+use quorate_subjects::paxos::log::founded_image;
 
 use crate::links::burst;
 
@@ -26,6 +27,9 @@ impl Workload for Proposals {
 
     fn start(&mut self, lab: &mut Lab<Log>, id: NodeId) {
         let voters = Voters::majority(IDS).expect("three voters");
+        if lab.disk(id).is_none_or(|disk| disk.identity.is_none()) {
+            lab.replace_disk(id, founded_image(id, &IDS));
+        }
         lab.start(id, Config::new(id, voters)).expect("the defaults are valid");
     }
 
@@ -65,7 +69,7 @@ impl Snapshots for Proposals {
     }
 
     fn snapshot_bytes(message: &Message) -> usize {
-        if let Body::Part { bytes, .. } = &message.body { bytes.len() } else { 0 }
+        if let Body::Part(chunk) = &message.body { chunk.bytes.len() } else { 0 }
     }
 }
 

@@ -3,7 +3,10 @@
 use std::time::Duration;
 
 use quorate_machine::Chance;
-use quorate_paxos::log::{Body, Command, Index, Message};
+use quorate_paxos::{
+    identity::Envelope,
+    log::{Body, Command, Index, Message},
+};
 use quorate_sim::overload::{Call, Clients, Cluster, IDS, Scenario, Transport, repair};
 
 use crate::log_overload::Proposals;
@@ -97,9 +100,10 @@ pub(crate) fn a_partial_copy_does_not_stand_for_its_whole_append() {
     let (_, follower, accept) =
         lab.lost().into_iter().find(|(.., sent)| count(sent) == 3).expect("an accept");
 
+    let envelope = Envelope { from: accept.envelope.to, to: accept.envelope.from, ..accept.envelope };
     for (after, expected) in [(end + 1, 2), (end, 3), (end + 1, 0)] {
         let body = Body::MissingRange { after: Index(after), upto: Index(end + 3) };
-        lab.send(follower, leader, Message { body, ..accept });
+        lab.send(follower, leader, Message { envelope, body, ..accept });
         lab.run(MILLI);
 
         let resent: usize = lab.lost().iter().map(|(.., sent)| count(sent)).sum();

@@ -4,6 +4,8 @@
 
 #[path = "registers_scenarios/limits.rs"]
 pub(crate) mod limits;
+#[path = "registers_scenarios/wals.rs"]
+pub(crate) mod wals;
 
 use core::time::Duration;
 use std::collections::BTreeMap;
@@ -11,6 +13,7 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use quorate_machine::{Durable, Machine, NodeId, Seed, Tag, Time};
 use quorate_paxos::{
+    identity::Envelope,
     registers::{
         Answer, Body, Cell, Command, Config, ConfigError, Event, Image, Message, Record, RecoverError,
         Refusal, Registers, Request, Status,
@@ -19,6 +22,12 @@ use quorate_paxos::{
 };
 use quorate_quorum::{QuorumError, Voters};
 use quorate_sim::harness;
+use quorate_subjects::paxos::identities;
+
+/// The disk of a node in a cluster that has just been created.
+fn founded(config: &Config) -> Image {
+    Image { identity: identities::founded(config.id, config.voters.ids()), ..Image::default() }
+}
 
 /// A cluster whose messages arrive only when a test says so.
 struct Lab {
@@ -42,6 +51,7 @@ impl Lab {
         for id in 1..=nodes {
             let mut config = Config::new(NodeId(id), voters(1..=nodes));
             change(&mut config);
+            lab.net.replace_disk(config.id, founded(&config));
             lab.configs.insert(id, config);
             lab.restart(id);
         }
@@ -50,6 +60,17 @@ impl Lab {
 
     fn status(&self, id: u64) -> Status {
         self.net.node(NodeId(id)).expect("a running node").status()
+    }
+
+    /// The envelope of a message between two of the initial voters.
+    fn envelope(&self, from: u64, to: u64) -> Envelope {
+        let identity = self.net.node(NodeId(to)).expect("a running node").identity();
+        let sender = identity.initial.iter().find(|member| member.node == NodeId(from));
+        Envelope {
+            cluster: identity.cluster,
+            from: sender.unwrap_or(&identity.own).wal,
+            to: identity.own.wal,
+        }
     }
 
     fn image(&self, id: u64) -> Image {
@@ -82,7 +103,8 @@ impl Lab {
     }
 
     fn send(&mut self, from: u64, to: u64, body: Body) {
-        let message = Message { voters: self.status(to).voters, key: key(), body };
+        let message =
+            Message { envelope: self.envelope(from, to), voters: self.status(to).voters, key: key(), body };
         self.receive(from, to, message);
     }
 
@@ -376,7 +398,7 @@ pub(crate) fn a_restarted_node_uses_new_ballots() {
 #[test]
 pub(crate) fn a_node_with_a_hung_disk_sends_no_requests() {
     let mut lab = Lab::new(3);
-    lab.net.replace_disk(NodeId(1), Image::default());
+    lab.net.replace_disk(NodeId(1), founded(&lab.configs[&1]));
     lab.stop_disk(1);
     lab.net.start(NodeId(1), lab.configs[&1].clone()).expect("a valid configuration");
     let tags = [read(), swap(0, "x")].map(|command| lab.submit(1, command));
@@ -448,7 +470,7 @@ pub(crate) fn non_members_and_nodes_with_other_voters_do_not_count() {
     let before = lab.status(1);
     let request = Body::Request(Request::Prepare { ballot: ballot(9, 3) });
     let other = Config::new(NodeId(3), voters(3..=5)).voters_hash();
-    let message = Message { voters: other, key: key(), body: request };
+    let message = Message { envelope: lab.envelope(3, 1), voters: other, key: key(), body: request };
     lab.receive(3, 1, message);
     lab.send(4, 1, Body::Request(Request::Prepare { ballot: ballot(9, 4) }));
     let after = lab.status(1);

@@ -21,6 +21,7 @@ fn logs_with_one_seed_elect_a_leader_and_replace_it() {
             lab.start_with(*id, |image, _, now| Log::recover(config, image, Seed::from_parts(seed, 0), now))
                 .unwrap();
         }
+        lab.submit(ids[0], log::Command::NewCluster);
         lab.run(SECOND);
         let first = lab.node(ids[0]).unwrap().status().leader.unwrap();
 
@@ -43,6 +44,9 @@ fn registers_with_one_seed_complete_competing_writes() {
             })
             .unwrap();
         }
+        lab.submit(ids[0], Command::NewCluster);
+        lab.run(SECOND);
+
         for id in &ids {
             let value = Some(id.to_string().into());
             lab.submit(*id, Command::Swap { key: "key".into(), version: 0, value });

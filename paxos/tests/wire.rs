@@ -1,6 +1,10 @@
-//! The encoding of the messages that 0.1.13 sends as reserved values. `golden/log.hex` has their bytes.
+//! What 0.1.13 can decode, and the messages that it sends as reserved values. `golden/log.hex` has their bytes.
 
-use quorate_paxos::log::{Body, Index, LogId, Message};
+use quorate_machine::{EffectOf, NodeId};
+use quorate_paxos::{
+    identity::{Peer, WalId},
+    log::{Body, Index, Log, LogId, Members, Message, Voters},
+};
 use quorate_subjects::paxos::log::samples;
 
 /// Each named kind, with the form that 0.1.13 has for it.
@@ -40,4 +44,36 @@ fn pre_votes_keep_their_names_in_a_self_describing_format() {
     let encode = |body| serde_json::to_string(&body).expect("a body");
     assert_eq!(encode(Body::PreVote), r#""Ask""#);
     assert_eq!(encode(Body::PreVoted { free: true }), r#"{"Answered":{"free":true}}"#);
+}
+
+/// 0.1.13 decodes the voters of an entry or an epoch as plain `Voters`.
+#[test]
+fn voters_with_wal_ids_are_undecodable_for_the_last_release() {
+    let members = |wal| {
+        Members::new([1, 2].map(|node| Peer { node: NodeId(node), wal: WalId(wal * node) })).expect("two")
+    };
+    for (members, is_decodable) in [(members(0), true), (members(7), false)] {
+        let bytes = postcard::to_allocvec(&members).expect("members");
+        let text = serde_json::to_string(&members).expect("members");
+        assert_eq!(postcard::from_bytes::<Members>(&bytes).as_ref(), Ok(&members));
+        assert_eq!(serde_json::from_str::<Members>(&text).ok().as_ref(), Some(&members));
+
+        let old = is_decodable.then(|| members.voters().clone());
+        assert_eq!(postcard::from_bytes::<Voters>(&bytes).ok(), old);
+        assert_eq!(serde_json::from_str::<Voters>(&text).ok(), old);
+    }
+}
+
+#[test]
+fn every_message_survives_a_self_describing_format() {
+    for (name, message) in samples::messages() {
+        let text = serde_json::to_string(&message).expect("a message");
+        assert_eq!(serde_json::from_str::<Message>(&text).ok(), Some(message), "{name}");
+    }
+}
+
+/// Larger values are moved by a call of `memcpy`, which is slower.
+#[test]
+fn an_effect_takes_at_most_128_bytes() {
+    assert!(size_of::<EffectOf<Log>>() <= 128, "{} bytes", size_of::<EffectOf<Log>>());
 }

@@ -54,6 +54,7 @@ const SIMULATIONS: &[hunt::Simulation] = &[
     ("log plans", 900, log::plans::plan, |mutant| Seeded::in_plans(mutant, FIXED)),
     ("plans with other voters", 1_400, log::joins::plan, |mutant| Seeded::in_plans(mutant, CHANGING)),
     ("aimed plans", 600, |seed| CHANGING.aimed_plan(seed), |mutant| Seeded::in_plans(mutant, CHANGING)),
+    ("lost disks", 1_000, log::wals::plan, |mutant| Seeded::in_plans(mutant, log::wals::Cluster)),
     ("catch-up", 200, |seed| FIXED.catch_up_plan(seed), |mutant| Seeded::in_plans(mutant, FIXED)),
     ("endurance", 40, endurance::plan, |mutant| {
         Seeded::in_plans(mutant, endurance::Cluster::<Log>::default())

@@ -39,7 +39,8 @@ impl Machine for Registers {
         if self.admission.is_admitted() {
             return command_at;
         }
-        Some(command_at.unwrap_or(Time::MAX).min(self.admission.deadline()))
+        let request_at = self.admission.deadline().max(self.clock.latest());
+        Some(command_at.unwrap_or(Time::MAX).min(request_at))
     }
 
     fn digest(&self, mut hasher: &mut dyn Hasher) {

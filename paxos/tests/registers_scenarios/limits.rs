@@ -148,7 +148,16 @@ pub(crate) fn a_request_beyond_the_limits_is_counted_and_ignored() {
         });
         let cell = Cell { version: 1, value: Some(vec![0; value_bytes].into()), origin: Ballot::ZERO };
         let body = Body::Request(Request::Accept { ballot, cell });
-        lab.receive(2, 1, Message { voters: lab.status(1).voters, key: vec![0; key_bytes].into(), body });
+        lab.receive(
+            2,
+            1,
+            Message {
+                envelope: lab.envelope(2, 1),
+                voters: lab.status(1).voters,
+                key: vec![0; key_bytes].into(),
+                body,
+            },
+        );
 
         assert_eq!(lab.status(1).counters, counters, "{case}");
         assert_eq!(lab.in_flight.len(), usize::from(counters == none), "{case}: the responses");
@@ -195,7 +204,7 @@ pub(crate) fn a_node_promises_for_at_most_twice_as_many_registers_as_its_limit()
     let mut lab = Lab::with(3, |config| config.registers_max = 1);
     for key in ["a", "b", "c"].map(text) {
         let body = Body::Request(Request::Prepare { ballot: ballot(1, 2) });
-        lab.receive(2, 1, Message { voters: lab.status(1).voters, key, body });
+        lab.receive(2, 1, Message { envelope: lab.envelope(2, 1), voters: lab.status(1).voters, key, body });
     }
     assert_eq!((lab.status(1).registers, lab.status(1).counters.full), (2, 1));
 }
@@ -207,5 +216,8 @@ pub(crate) fn a_checkpoint_has_no_promise_that_a_vote_implies() {
 
     let mut records = Vec::new();
     lab.net.node(NodeId(1)).expect("a running node").checkpoint(&mut |record| records.push(record));
-    assert!(matches!(records[..], [Record::Incarnation { .. }, Record::Vote { .. }]), "{records:?}");
+    assert!(
+        matches!(records[..], [Record::Identity(_), Record::Incarnation { .. }, Record::Vote { .. }]),
+        "{records:?}"
+    );
 }

@@ -11,9 +11,10 @@ use super::lab::{ELECTION, Lab, id};
 const SYNC: Duration = Duration::from_millis(20);
 const CHUNKS: usize = 100;
 
-/// Three voters and a joining node, which have applied two entries. A batch has two chunks.
+/// Three voters and a joining node, which have applied two entries. A batch has two chunks. Their WALs have no
+/// ids, so a voter records the initial voters in a snapshot.
 fn cluster() -> (Lab, NodeId) {
-    let mut lab = Lab::with(&[1, 2, 3, 4], &[1, 2, 3], |config| {
+    let mut lab = Lab::upgraded(&[1, 2, 3, 4], &[1, 2, 3], |config| {
         *config = config.clone().with_max_message_bytes(2_000);
         config.snapshot_part_bytes_max = 1_000;
         config.log_bytes_max = 10_000;

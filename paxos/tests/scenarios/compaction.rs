@@ -24,7 +24,7 @@ fn with_a_large_state() -> (Lab, NodeId, NodeId) {
     let down = id(leader.0 % 3 + 1);
     lab.crash(down);
     lab.net.delay(|_, _, message| {
-        Duration::from_millis(if matches!(message.body, Body::Part { .. }) { 40 } else { 1 })
+        Duration::from_millis(if matches!(message.body, Body::Part(_)) { 40 } else { 1 })
     });
     write(&mut lab, leader, 1);
     (lab, leader, down)

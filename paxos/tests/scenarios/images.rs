@@ -1,16 +1,16 @@
 //! Images that no node has recorded: from the caller's own tables, or from existing state.
 
-use std::sync::Arc;
-
 use quorate_machine::{Durable, Machine, Outbox, Seed, Time};
 use quorate_paxos::{
     Voters,
+    identity::Envelope,
     log::{
         Body, Command, Config, ConfigError, Entry, Epoch, Event, Image, Index, Log, LogId, Message, Payload,
         Record, RecordError, RecoverError, Snapshot, Vote,
     },
     synod::Ballot,
 };
+use quorate_subjects::paxos::log::unnamed;
 
 use super::{
     lab::{ELECTION, Lab, both, id, voters},
@@ -24,13 +24,13 @@ const fn at(index: u64) -> LogId {
 }
 
 fn snapshot(last: LogId) -> Snapshot {
-    let epoch = Epoch { since: Index::ZERO, voters: Arc::new(voters(&[1, 2, 3])) };
+    let epoch = Epoch { since: Index::ZERO, voters: unnamed(voters(&[1, 2, 3])) };
     Snapshot::new(last, epoch, vec!["state".into()])
 }
 
 /// Node 1 of three, without contact with the others.
 fn alone_with(image: Image) -> Lab {
-    let mut lab = Lab::with(&[1], &[1, 2, 3], |_| {});
+    let mut lab = Lab::upgraded(&[1], &[1, 2, 3], |_| {});
     lab.crash(id(1));
     lab.net.replace_disk(id(1), image);
     lab.start(id(1));
@@ -55,7 +55,7 @@ pub fn a_snapshot_counts_as_committed_regardless_of_the_stored_commit_index() {
 
 #[test]
 pub fn a_node_that_has_voted_in_an_epoch_stays_in_it() {
-    let entries = [Entry { ballot: BALLOT, payload: Payload::Voters(Arc::new(voters(&[1, 4, 5]))) }].into();
+    let entries = [Entry { ballot: BALLOT, payload: Payload::Voters(unnamed(voters(&[1, 4, 5]))) }].into();
     let vote = Vote { epoch: Index(1), ballot: BALLOT };
     let lab = alone_with(Image { promised: BALLOT, vote, entries, ..Image::default() });
     assert_eq!(*lab.log(id(1)).voters(), voters(&[1, 4, 5]));
@@ -87,7 +87,13 @@ pub fn a_compacted_log_without_a_snapshot_begins_no_transfer() {
     let image = Image { base: at(5), ..Image::default() };
     let mut log =
         Log::recover(config, image, Seed::from_parts(1, 0), Time::ZERO).expect("the log continues the state");
-    let message = |body| Message { epoch: Index::ZERO, ballot: BALLOT, committed: Index::ZERO, body };
+    let message = |body| Message {
+        envelope: Envelope::ZERO,
+        epoch: Index::ZERO,
+        ballot: BALLOT,
+        committed: Index::ZERO,
+        body,
+    };
     let mut out = Outbox::new();
     log.receive(Time::ZERO, id(2), message(Body::Prepare), &mut out);
 
@@ -279,7 +285,7 @@ pub fn a_snapshot_of_imported_entries_keeps_its_voters() {
 #[test]
 pub fn stored_contacts_do_not_decide_alone() {
     for configured in [&[1, 2, 3][..], &[1, 3, 4, 5, 6]] {
-        let epoch = Epoch { since: Index::ZERO, voters: Arc::new(voters(&[1, 3, 4])) };
+        let epoch = Epoch { since: Index::ZERO, voters: unnamed(voters(&[1, 3, 4])) };
         let image = compacted(Some(Snapshot::new(at(5), epoch, vec!["state".into()])));
         assert_eq!(recovered_voters(&image, configured), both(&[1, 3, 4], configured));
     }
@@ -287,7 +293,7 @@ pub fn stored_contacts_do_not_decide_alone() {
 
 #[test]
 pub fn the_contacts_in_a_checkpoint_do_not_exclude_a_node_that_has_voted() {
-    let as_joining = Config { joins: true, ..Config::new(id(1), voters(&[2])) };
+    let as_joining = Config::new(id(1), voters(&[2]));
     let image = checkpoint_of(imported(), as_joining);
     assert_eq!(recovered_voters(&image, &[1, 2, 3]), voters(&[1, 2, 3]));
 }
@@ -302,7 +308,7 @@ pub fn stored_contacts_do_not_decide_alone_even_without_chunks() {
         (&[1, 3, 6], &[1, 2, 3, 4, 5], 5),
         (&[1, 4, 5], &[1, 2, 3], 4),
     ] {
-        let epoch = Epoch { since: Index::ZERO, voters: Arc::new(voters(contacts)) };
+        let epoch = Epoch { since: Index::ZERO, voters: unnamed(voters(contacts)) };
         let snapshot = Snapshot::new(at(5), epoch, Vec::new());
         let image = Image { base: at(base), ..compacted(Some(snapshot)) };
         assert_eq!(recovered_voters(&image, configured), both(contacts, configured), "{contacts:?}");
@@ -321,7 +327,7 @@ pub fn a_record_of_initial_voters_does_not_replace_a_snapshot() {
 
 /// Compacts the log of node 1, and restarts it with an image that has its snapshot but no chunks.
 fn restart_without_chunks(log_keep_entries: u64) -> Lab {
-    let mut lab = Lab::with(&[1], &[1], |config| config.log_keep_entries = log_keep_entries);
+    let mut lab = Lab::upgraded(&[1], &[1], |config| config.log_keep_entries = log_keep_entries);
     lab.elect();
     lab.propose_many(id(1), "old", 6);
     lab.pass(ELECTION);
@@ -370,7 +376,7 @@ pub fn the_checkpoint_of_a_compacted_log_without_chunks_keeps_its_base() {
     for node in [1, 4].map(id) {
         for stored in [None, only_voters(LogId::ZERO), only_voters(at(5))] {
             let image = compacted(stored);
-            let empty = Config { joins: node == id(4), ..Config::new(node, voters(&[1, 2, 3])) };
+            let empty = Config::new(node, voters(&[1, 2, 3]));
             let config = Config { applied: Index(5), ..empty.clone() };
             let log = Log::recover(config.clone(), image.clone(), Seed::from_parts(1, 0), Time::ZERO)
                 .expect("a valid image");
@@ -398,7 +404,7 @@ pub fn a_new_cluster_starts_from_existing_state() {
     for (state, chunks) in [("", 1), ("four", 1), ("more state", 3)] {
         let config = Config { snapshot_part_bytes_max: 4, ..Config::new(id(1), voters(&[1])) };
         let mut image = Image::default();
-        for record in config.bootstrap(at(10), state).expect("a valid start") {
+        for record in config.bootstrap(at(10), state, Seed::from_parts(1, 0)).expect("a valid start") {
             Log::absorb(&mut image, record).expect("records that fit");
         }
         let mut lab = Lab::new(1);
@@ -430,9 +436,9 @@ pub fn a_new_cluster_starts_from_existing_state() {
 #[test]
 pub fn a_start_that_could_lose_the_state_is_rejected() {
     let alone = Config::new(id(1), voters(&[1]));
-    let error = |config: &Config, last| config.bootstrap(last, "state").err();
+    let error = |config: &Config, last| config.bootstrap(last, "state", Seed::from_parts(1, 0)).err();
     for ids in [&[1, 2, 3][..], &[2]] {
-        let config = Config { joins: true, ..Config::new(id(1), voters(ids)) };
+        let config = Config::new(id(1), voters(ids));
         assert_eq!(error(&config, at(1)), Some(RecoverError::NotSoleMember { id: id(1) }));
     }
     for last in [at(u64::MAX), LogId { ballot: Ballot { round: 1 << 32, ..BALLOT }, ..at(1) }] {
@@ -451,7 +457,7 @@ pub fn a_node_does_not_start_from_an_interrupted_bootstrap() {
     let config = Config { snapshot_part_bytes_max: 4, ..Config::new(id(1), voters(&[1])) };
     let mut image = Image::default();
     let mut starts = Vec::new();
-    for record in config.bootstrap(at(10), "more state").expect("a valid start") {
+    for record in config.bootstrap(at(10), "more state", Seed::from_parts(1, 0)).expect("a valid start") {
         Log::absorb(&mut image, record).expect("records that fit");
         starts.push(Log::recover(config.clone(), image.clone(), Seed::from_parts(1, 0), Time::ZERO).is_ok());
     }

@@ -5,12 +5,14 @@ use std::sync::Arc;
 
 use quorate_paxos::{
     Machine, Outbox,
+    identity::Envelope,
     log::{
-        Body, Command, Config, ConfigError, Durable, Effect, Epoch, Image, Index, Log, LogId, Message,
+        Body, Chunk, Command, Config, ConfigError, Durable, Effect, Epoch, Image, Index, Log, LogId, Message,
         RecoverError, Seed, Snapshot, Time, Voters,
     },
     synod::Ballot,
 };
+use quorate_subjects::paxos::log::{image_of_last_release, unnamed};
 
 use super::{
     lab::{ELECTION, Lab, both, id, voters},
@@ -21,7 +23,7 @@ use super::{
 const IMPORTED: LogId = LogId { ballot: Ballot { round: 7, node: id(9) }, index: Index(5) };
 
 fn epoch(ids: &[u64]) -> Epoch {
-    Epoch { since: Index::ZERO, voters: Arc::new(voters(ids)) }
+    Epoch { since: Index::ZERO, voters: unnamed(voters(ids)) }
 }
 
 /// The WAL of a release before 0.2, whose snapshot names these voters.
@@ -37,7 +39,7 @@ fn start(lab: &mut Lab, node: u64, list: &[u64]) {
 
 /// Nodes `ids`, which start from the same WAL with the same list.
 fn cluster(ids: &[u64], image: &Image, list: &[u64]) -> Lab {
-    let mut lab = Lab::with(&[], &[], |_| {});
+    let mut lab = Lab::upgraded(&[], &[], |_| {});
     for node in ids {
         lab.net.replace_disk(id(*node), image.clone());
         start(&mut lab, *node, list);
@@ -52,7 +54,7 @@ fn commits(lab: &mut Lab, node: u64) -> bool {
 }
 
 fn recover(image: Image, list: &[u64]) -> Log {
-    let config = Config { joins: true, ..Config::new(id(1), voters(list)) };
+    let config = Config::new(id(1), voters(list));
     Log::recover(config, image, Seed::from_parts(7, 0), Time::ZERO).expect("a valid image")
 }
 
@@ -108,7 +110,7 @@ pub fn a_node_without_a_promise_does_not_take_a_later_list_for_its_contacts() {
 /// reached only node 1 so far.
 #[test]
 pub fn a_snapshot_of_imported_entries_keeps_the_recorded_voters() {
-    let mut lab = Lab::with(&[], &[], |_| {});
+    let mut lab = Lab::upgraded(&[], &[], |_| {});
     let start = |lab: &mut Lab, node, list: &[u64]| {
         lab.start_with(Config { applied: IMPORTED.index, ..Config::new(id(node), voters(list)) });
     };
@@ -135,6 +137,7 @@ pub fn a_snapshot_of_imported_entries_keeps_the_recorded_voters() {
 #[test]
 pub fn a_fetched_snapshot_of_imported_entries_keeps_the_recorded_voters() {
     let mut lab = cluster(&[2, 3], &stored(&[1, 2, 3]), &[1, 2, 3]);
+    lab.net.replace_disk(id(1), image_of_last_release());
     start(&mut lab, 1, &[1, 2, 3]);
     lab.pass(5 * ELECTION);
     assert_eq!(lab.status(id(1)).snapshot, IMPORTED);
@@ -163,10 +166,10 @@ pub fn a_doubt_survives_a_compaction_and_ends_with_a_membership_change() {
     }
 
     // No peer sees both lists.
-    lab.allow(|_, _, body| !matches!(body, Body::Part { .. }));
+    lab.allow(|_, _, body| !matches!(body, Body::Part(_)));
     lab.join(id(4), &[1]);
-    let chunk = lab.intercept(1, 4, |body| matches!(body, Body::Part { .. }));
-    assert!(matches!(chunk.body, Body::Part { epoch: sent, .. } if sent == epoch(&[1])));
+    let chunk = lab.intercept(1, 4, |body| matches!(body, Body::Part(_)));
+    assert!(matches!(chunk.body, Body::Part(chunk) if chunk.epoch == epoch(&[1])));
 
     lab.change_voters(id(1), &[1, 2, 3]);
     lab.pass(5 * ELECTION);
@@ -197,9 +200,16 @@ pub fn a_doubt_is_recorded_before_a_snapshot_that_arrives_before_the_start() {
     let mut image = stored(&[1, 2]);
     let mut log = recover(image.clone(), &[1, 2, 3, 4, 5]);
     let last = LogId { ballot: Ballot { round: 8, node: id(2) }, index: Index(9) };
-    let body = Body::Part { last, epoch: epoch(&[2]), part: 0, parts: 1, bytes: "state".into() };
+    let body =
+        Body::Part(Box::new(Chunk { last, epoch: epoch(&[2]), part: 0, parts: 1, bytes: "state".into() }));
     let mut out = Outbox::new();
-    let message = Message { epoch: Index::ZERO, ballot: last.ballot, committed: last.index, body };
+    let message = Message {
+        envelope: Envelope::ZERO,
+        epoch: Index::ZERO,
+        ballot: last.ballot,
+        committed: last.index,
+        body,
+    };
     log.receive(Time::ZERO, id(2), message, &mut out);
 
     for effect in out.effects() {
@@ -244,7 +254,7 @@ pub fn a_joint_list_is_rejected_in_the_configuration_and_kept_in_the_wal() {
     let joint = both(&[1, 2], &[1, 3]);
     assert_eq!(Config::new(id(1), joint.clone()).validate(), Err(ConfigError::JointVoters));
 
-    let epoch = Epoch { since: Index::ZERO, voters: Arc::new(joint.clone()) };
+    let epoch = Epoch { since: Index::ZERO, voters: unnamed(joint.clone()) };
     let image =
         Image { snapshot: Some(Snapshot::new(IMPORTED, epoch, vec!["state".into()])), ..stored(&[1]) };
     assert_eq!(*recover(image, &[1, 2, 3]).voters(), joint);
@@ -261,7 +271,7 @@ pub fn two_lists_with_too_many_voters_are_rejected() {
 /// Nodes 4 and 5 are started correctly as joining nodes, and later with the wrong list of node 1.
 #[test]
 pub fn joining_nodes_that_a_leader_in_doubt_names_do_not_vote() {
-    let mut lab = Lab::with(&[], &[], |_| {});
+    let mut lab = Lab::upgraded(&[], &[], |_| {});
     for node in 1..=3 {
         lab.net.replace_disk(id(node), stored(&[1, 2, 3]));
     }
@@ -289,10 +299,11 @@ pub fn joining_nodes_that_a_leader_in_doubt_names_do_not_vote() {
 /// Node 1 fetches the entries from the other follower.
 #[test]
 pub fn the_recorded_voters_of_a_node_without_a_promise_survive_its_compaction() {
-    let mut lab = cluster(&[2, 3], &Image::default(), &[1, 2, 3]);
+    let mut lab = cluster(&[2, 3], &image_of_last_release(), &[1, 2, 3]);
     let leader = lab.elect().0;
     assert!(commits(&mut lab, leader));
     lab.allow(move |from, to, _| (from, to) != (leader, 1) && (from, to) != (1, leader));
+    lab.net.replace_disk(id(1), image_of_last_release());
     start(&mut lab, 1, &[1, 2, 3]);
     lab.pass(10 * ELECTION);
     lab.compact(id(1), "state");
@@ -339,7 +350,7 @@ pub fn a_confirmation_survives_a_crash_that_loses_its_snapshot() {
 /// Nodes 1 and 2 are a majority of both lists.
 #[test]
 pub fn a_joining_node_does_not_follow_a_leader_in_doubt() {
-    let mut lab = Lab::with(&[], &[], |_| {});
+    let mut lab = Lab::upgraded(&[], &[], |_| {});
     for node in [1, 2] {
         lab.net.replace_disk(id(node), stored(&[1, 2, 3]));
         start(&mut lab, node, &[1, 2, 4]);

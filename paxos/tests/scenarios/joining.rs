@@ -1,12 +1,12 @@
 //! A joining node knows only its contacts. No node may treat these as the initial voters.
 
-use std::sync::Arc;
-
 use quorate_machine::{Durable, NodeId};
 use quorate_paxos::{
-    log::{Body, Command, Epoch, Image, Index, Log, LogId, Message, Record, Role},
+    identity::Envelope,
+    log::{Body, Chunk, Command, Epoch, Index, Log, LogId, Message, Record, Role},
     synod::Ballot,
 };
+use quorate_subjects::paxos::log::{image_of_last_release, unnamed};
 
 use super::{
     lab::{ELECTION, Lab, both, id, others, voters},
@@ -14,12 +14,12 @@ use super::{
 };
 
 fn epoch(ids: &[u64]) -> Epoch {
-    Epoch { since: Index::ZERO, voters: Arc::new(voters(ids)) }
+    Epoch { since: Index::ZERO, voters: unnamed(voters(ids)) }
 }
 
 /// Of three initial members, node 1 is cut off while the others commit an entry. Returns that entry.
 fn with_a_lagging_member() -> (Lab, LogId) {
-    let mut lab = Lab::with(&[1, 2, 3], &[1, 2, 3], |config| config.log_keep_entries = 0);
+    let mut lab = Lab::upgraded(&[1, 2, 3], &[1, 2, 3], |config| config.log_keep_entries = 0);
     lab.elect();
     lab.pass(ELECTION);
     lab.net.lose(|from, to, _| from == id(1) || to == id(1));
@@ -57,8 +57,20 @@ pub fn the_contacts_in_a_received_snapshot_are_not_the_voters() {
     for node in [1, 5].map(id) {
         let (mut lab, last) = with_a_lagging_member();
         lab.join(id(5), &[1]);
-        let body = Body::Part { last, epoch: epoch(&[node.0]), part: 0, parts: 1, bytes: "a".into() };
-        let message = Message { epoch: Index::ZERO, ballot: Ballot::ZERO, committed: last.index, body };
+        let body = Body::Part(Box::new(Chunk {
+            last,
+            epoch: epoch(&[node.0]),
+            part: 0,
+            parts: 1,
+            bytes: "a".into(),
+        }));
+        let message = Message {
+            envelope: Envelope::ZERO,
+            epoch: Index::ZERO,
+            ballot: Ballot::ZERO,
+            committed: last.index,
+            body,
+        };
         lab.net.send(id(4), node, message);
         lab.pass(ELECTION);
         let stored = lab.net.disk(node).and_then(|image| image.snapshot.clone()).expect("a snapshot");
@@ -117,7 +129,7 @@ pub fn an_initial_member_with_a_snapshot_ignores_another_list() {
     assert_eq!(lab.status(id(1)).counters.installs, 1);
     for node in [1, 2] {
         for list in [&[node][..], &[3], &[node, 4, 5]] {
-            lab.adjust(id(node), |config| (config.voters, config.joins) = (voters(list), true));
+            lab.adjust(id(node), |config| config.voters = voters(list));
             assert_eq!(*lab.log(id(node)).voters(), voters(&[1, 2, 3]), "{node} with {list:?}");
         }
     }
@@ -132,14 +144,13 @@ pub fn contacts_confirm_no_read() {
     let read = lab.net.submit(id(4), Command::Read);
     lab.pass(11 * ELECTION);
     assert_eq!(outcome(&lab, id(4), read), Some("refused"));
-    assert!(lab.status(id(5)).counters.strangers > 0);
 }
 
 /// A member crashes while it writes its first snapshot. It records the initial voters only after that.
 #[test]
 pub fn an_interrupted_snapshot_does_not_corrupt_the_wal() {
     let mut lab = Lab::new(1);
-    let mut image = Image::default();
+    let mut image = image_of_last_release();
     Log::absorb(&mut image, Record::Part { part: 0, bytes: "a".into() }).expect("the first part");
     lab.net.replace_disk(id(1), image);
     lab.start(id(1));
@@ -150,14 +161,15 @@ pub fn an_interrupted_snapshot_does_not_corrupt_the_wal() {
 #[test]
 pub fn a_node_that_adds_itself_sends_itself_no_invitation() {
     // Before the first membership change, a joining node would ignore the heartbeat.
-    let (mut lab, first_leader) = Lab::with_leader(3);
+    let mut lab = Lab::upgraded(&[1, 2, 3], &[1, 2, 3], |_| {});
+    let first_leader = lab.elect();
     lab.change_voters(first_leader, &[1, 2, 3]);
     lab.pass(5 * ELECTION);
     let leader = lab.elect();
     let follower = others(leader)[0];
     lab.allow(move |_, to, _| to != follower.0);
     let heartbeat = lab.intercept(leader.0, follower.0, |body| matches!(body, Body::Accept { .. }));
-    lab.join(id(4), &[1, 2, 3]);
+    lab.join(id(4), &[leader.0]);
     lab.pass(5 * ELECTION);
 
     forbid_messages_to_self(&mut lab);
@@ -169,7 +181,7 @@ pub fn a_node_that_adds_itself_sends_itself_no_invitation() {
 
 #[test]
 pub fn a_leader_that_installs_a_snapshot_does_not_nudge_itself() {
-    let mut lab = Lab::with(&[1, 2, 3], &[1, 2, 3], |config| config.log_keep_entries = 0);
+    let mut lab = Lab::upgraded(&[1, 2, 3], &[1, 2, 3], |config| config.log_keep_entries = 0);
     lab.crash(id(3));
     let old_leader = lab.elect();
     let source = id(3 - old_leader.0);
@@ -179,7 +191,7 @@ pub fn a_leader_that_installs_a_snapshot_does_not_nudge_itself() {
     lab.crash(old_leader);
 
     // Node 3 becomes a candidate, stores its promise, and waits for the snapshot.
-    lab.allow(|from, _, body| from == 3 || !matches!(body, Body::PreVote | Body::Part { .. }));
+    lab.allow(|from, _, body| from == 3 || !matches!(body, Body::PreVote | Body::Part(_)));
     lab.start(id(3));
     for _ in 0..3_000 {
         if lab.status(id(3)).role == Role::Candidate {
@@ -198,7 +210,11 @@ pub fn a_leader_that_installs_a_snapshot_does_not_nudge_itself() {
 
     let ballot = status.ballot;
     let body = Body::Fetch { after: Index(1), held: None };
-    lab.net.send(source, id(3), Message { epoch: Index(2), ballot, committed: Index(2), body });
+    lab.net.send(
+        source,
+        id(3),
+        Message { envelope: Envelope::ZERO, epoch: Index(2), ballot, committed: Index(2), body },
+    );
     lab.pass(ELECTION / 10);
 }
 

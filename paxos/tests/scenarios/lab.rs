@@ -5,8 +5,12 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use quorate_machine::{NodeId, Tag};
-use quorate_paxos::log::{Body, Command, Config, Event, Log, Message, Role, Status};
+use quorate_paxos::{
+    identity::Envelope,
+    log::{Body, Command, Config, Event, Log, Message, Role, Status},
+};
 use quorate_quorum::Voters;
+use quorate_subjects::paxos::log::{founded_image, image_of_last_release};
 
 pub(super) const ELECTION: Duration = Duration::from_millis(300);
 
@@ -14,6 +18,8 @@ pub(super) struct Lab {
     pub(super) net: quorate_machine::Lab<Log>,
     configs: BTreeMap<NodeId, Config>,
     events: BTreeMap<NodeId, Vec<Event>>,
+    /// Whether 0.1.13 has begun all WALs, so that messages need no envelopes.
+    is_upgraded: bool,
 }
 
 pub(super) const fn id(number: u64) -> NodeId {
@@ -35,7 +41,7 @@ pub(super) const fn others(than: NodeId) -> [NodeId; 2] {
 }
 
 impl Lab {
-    /// Nodes 1 to `nodes`, which all vote and have never run.
+    /// Nodes 1 to `nodes`, which have just created their cluster.
     pub(super) fn new(nodes: u64) -> Self {
         let ids: Vec<u64> = (1..=nodes).collect();
         Self::with(&ids, &ids, |_| {})
@@ -48,18 +54,45 @@ impl Lab {
         (lab, leader)
     }
 
-    /// Nodes `ids`, of which `voting` vote at first.
+    /// Nodes `ids`, of which `voting` have just created their cluster. The others have empty WALs.
     pub(super) fn with(ids: &[u64], voting: &[u64], adjust: impl Fn(&mut Config)) -> Self {
-        let mut lab =
-            Self { net: quorate_machine::Lab::new(), configs: BTreeMap::new(), events: BTreeMap::new() };
+        let mut lab = Self::empty();
+        for id in ids.iter().copied().map(NodeId) {
+            lab.net.replace_disk(id, founded_image(id, voters(voting).ids()));
+        }
+        lab.start_all(ids, voting, adjust);
+        lab
+    }
+
+    /// The same, if 0.1.13 has begun all WALs, even those of nodes that join later.
+    pub(super) fn upgraded(ids: &[u64], voting: &[u64], adjust: impl Fn(&mut Config)) -> Self {
+        let mut lab = Self { is_upgraded: true, ..Self::empty() };
+        for id in ids.iter().copied().map(NodeId) {
+            lab.net.replace_disk(id, image_of_last_release());
+        }
+        lab.start_all(ids, voting, adjust);
+        lab
+    }
+
+    /// No node has started yet.
+    pub(super) fn empty() -> Self {
+        let net = quorate_machine::Lab::new();
+        Self { net, configs: BTreeMap::new(), events: BTreeMap::new(), is_upgraded: false }
+    }
+
+    pub(super) fn start_all(&mut self, ids: &[u64], voting: &[u64], adjust: impl Fn(&mut Config)) {
         for id in ids.iter().copied().map(NodeId) {
             let mut config = Config::new(id, voters(voting));
-            config.joins = !config.voters.contains(id);
             adjust(&mut config);
-            lab.configs.insert(id, config);
-            lab.start(id);
+            self.configs.insert(id, config);
+            self.start(id);
         }
-        lab
+    }
+
+    /// The envelope of a message between two nodes that are up.
+    pub(super) fn envelope(&self, from: NodeId, to: NodeId) -> Envelope {
+        let sender = self.log(from).identity();
+        Envelope { cluster: sender.cluster, from: sender.own.wal, to: self.log(to).identity().own.wal }
     }
 
     pub(super) fn log(&self, id: NodeId) -> &Log {
@@ -149,7 +182,10 @@ impl Lab {
 
     /// Starts a joining node with these contacts.
     pub(super) fn join(&mut self, id: NodeId, known: &[u64]) {
-        self.configs.insert(id, Config { joins: true, ..Config::new(id, voters(known)) });
+        if self.is_upgraded && !self.configs.contains_key(&id) {
+            self.net.replace_disk(id, image_of_last_release());
+        }
+        self.configs.insert(id, Config::new(id, voters(known)));
         self.start(id);
     }
 

@@ -86,7 +86,7 @@ fn adopt_a_replaced_log(compacts: bool, is_request_old: bool) -> Lab {
         lab.pass(MOMENT);
     }
 
-    lab.allow(|from, to, body| matches!((from, to, body), (2, 3, Body::Fetched { .. } | Body::Part { .. })));
+    lab.allow(|from, to, body| matches!((from, to, body), (2, 3, Body::Fetched { .. } | Body::Part(_))));
     lab.net.send(id(3), id(2), request_to_2);
     lab.pass(MOMENT);
     assert_eq!(lab.state(id(3)), "achosen");
@@ -111,8 +111,8 @@ pub fn a_candidate_adopts_only_the_log_that_was_promised() {
     elect_among(&mut lab, &[1, 2]);
     commit(&mut lab, 1, "a");
     lab.compact(id(1), lab.state(id(1)));
-    lab.allow(|_, _, body| !matches!(body, Body::Part { .. }));
-    let snapshot = lab.intercept(1, 3, |body| matches!(body, Body::Part { .. }));
+    lab.allow(|_, _, body| !matches!(body, Body::Part(_)));
+    let snapshot = lab.intercept(1, 3, |body| matches!(body, Body::Part(_)));
 
     // Only node 1 gets the next entry. Node 3 promises node 2 a ballot.
     lab.allow(|from, to, body| matches!((from, to, body), (2, 3, _) | (3, 2, Body::PreVoted { .. })));
@@ -165,7 +165,7 @@ pub fn a_node_never_mixes_the_chunks_of_two_snapshots() {
     // Node 1 loses power while it writes a snapshot, of which node 3 can have only the first chunk.
     lab.net.delay_disk(id(1), Duration::MAX);
     lab.compact(id(1), "ab");
-    lab.allow(|_, _, body| !matches!(body, Body::Part { part: 1, .. }));
+    lab.allow(|_, _, body| !matches!(body, Body::Part(chunk) if chunk.part == 1));
     lab.pass(2 * MOMENT);
     lab.crash(id(1));
     lab.pass(MOMENT);

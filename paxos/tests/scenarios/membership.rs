@@ -40,7 +40,7 @@ pub fn a_change_to_nodes_that_are_down_is_rejected() {
         let (mut lab, leader) = Lab::with_leader(3);
         let node = if is_at_leader { leader } else { others(leader)[0] };
         assert_eq!(change(&mut lab, node, &[1, 2, 3, 4, 5, 6]), Some("refused"));
-        assert_eq!(change(&mut lab, node, &[1, 2, 3, 4, 5]), Some("proposed"), "a majority is up");
+        assert_eq!(change(&mut lab, node, &[1, 2, 3, 4]), Some("refused"), "the change could name no WAL");
     }
 }
 
@@ -168,7 +168,7 @@ pub fn a_removed_node_rejects_commands_immediately() {
     append_change(&mut lab, removed, &others(removed).map(|node| node.0));
     for is_restarted in [false, false, true] {
         if is_restarted {
-            lab.adjust(removed, |config| config.joins = true);
+            lab.restart(removed);
         }
         let tags = [lab.propose(removed, "a"), lab.net.submit(removed, Command::Read)];
         lab.pass(ELECTION / 10);
@@ -402,7 +402,7 @@ fn pass_until(lab: &mut Lab, is_reached: impl Fn(&Lab) -> bool) {
     panic!("the condition does not hold within ten seconds");
 }
 
-/// `Busy` would invite a retry, which would revert the first change. Node 8 is down, so that one waits for an election timeout.
+/// `Busy` would invite a retry, which would revert the first change. Node 8 has a slow disk, so that one waits for an election timeout.
 #[test]
 pub fn a_change_that_waits_behind_another_on_a_follower_ends_as_outdated() {
     for seed in 0..20 {
@@ -413,7 +413,9 @@ pub fn a_change_that_waits_behind_another_on_a_follower_ends_as_outdated() {
         for node in [1, 2, 3].map(id) {
             lab.net.delay_disk(node, Duration::from_millis(seed % 3));
         }
-        lab.pass(ELECTION);
+        lab.join(id(8), &[1]);
+        lab.pass(4 * ELECTION);
+        lab.net.delay_disk(id(8), ELECTION);
 
         lab.change_voters(follower, &[1, 2, 3, 8]);
         lab.pass(ELECTION / 100);

@@ -16,6 +16,7 @@ pub mod late;
 pub mod membership;
 pub mod races;
 pub mod reads;
+pub mod wals;
 
 use core::{mem::discriminant, time::Duration};
 

@@ -2,6 +2,7 @@
 //! others.
 
 pub mod catch_up;
+pub mod other_wals;
 
 use core::time::Duration;
 use std::sync::Arc;
@@ -9,13 +10,15 @@ use std::sync::Arc;
 use bytes::Bytes;
 use quorate_machine::{Durable, Machine, Outbox, Seed, Time};
 use quorate_paxos::{
+    identity::Envelope,
     log::{
-        Body, Command, Config, Counters, Entries, Entry, Epoch, Event, Index, Log, LogId, Message, Payload,
-        Role, Vote,
+        Body, Chunk, Command, Config, Counters, Entries, Entry, Epoch, Event, Index, Log, LogId, Message,
+        Payload, Role, Vote,
     },
     synod::Ballot,
 };
 use quorate_sim::harness::digest;
+use quorate_subjects::paxos::log::unnamed;
 
 use super::{
     lab::{ELECTION, Lab, id, voters},
@@ -36,12 +39,12 @@ fn entries(ballots: &[Ballot]) -> Entries {
 }
 
 const fn message(ballot: Ballot, committed: u64, body: Body) -> Message {
-    Message { epoch: Index::ZERO, ballot, committed: Index(committed), body }
+    Message { envelope: Envelope::ZERO, epoch: Index::ZERO, ballot, committed: Index(committed), body }
 }
 
 /// A message of a node that has committed a membership change at index 9.
 const fn in_a_later_epoch(ballot: Ballot, body: Body) -> Message {
-    Message { epoch: Index(9), ballot, committed: Index(9), body }
+    Message { envelope: Envelope::ZERO, epoch: Index(9), ballot, committed: Index(9), body }
 }
 
 fn receive(lab: &mut Lab, from: u64, ballot: Ballot, committed: u64, body: Body) {
@@ -70,8 +73,8 @@ const fn missing_range(after: u64, upto: u64) -> Body {
 /// A chunk of a snapshot that ends with an entry of ballot 5.2 at the index `last`.
 fn chunk(last: u64, part: u32, parts: u32) -> Body {
     let last = LogId { ballot: LEADER, index: Index(last) };
-    let epoch = Epoch { since: Index::ZERO, voters: voters(&[1, 2, 3]).into() };
-    Body::Part { last, epoch, part, parts, bytes: "a".into() }
+    let epoch = Epoch { since: Index::ZERO, voters: unnamed(voters(&[1, 2, 3])) };
+    Body::Part(Box::new(Chunk { last, epoch, part, parts, bytes: "a".into() }))
 }
 
 /// Such a snapshot that has only one chunk.
@@ -80,7 +83,7 @@ fn snapshot(last: u64) -> Body {
 }
 
 fn started() -> Lab {
-    let mut lab = Lab::with(&[1], &[1, 2, 3], |_| {});
+    let mut lab = Lab::upgraded(&[1], &[1, 2, 3], |_| {});
     lab.pass(ELECTION / 100);
     lab
 }
@@ -193,7 +196,7 @@ pub fn a_read_waits_for_the_highest_log_end_that_may_be_committed() {
 
         let tag = lab.net.submit(id(1), Command::Read);
         lab.pass(ELECTION / 100);
-        let response = Body::AnsweredRead { incarnation: 1, sequence: 1, upto: Index(log_end) };
+        let response = Body::AnsweredRead { incarnation: 2, sequence: 1, upto: Index(log_end) };
         receive(&mut lab, 3, promised, 0, response);
         assert_eq!(outcome(&lab, id(1), tag).is_some(), awaited == 1, "{case}");
 
@@ -221,7 +224,7 @@ pub fn a_read_waits_for_entries_that_an_earlier_ballot_may_have_committed() {
     follow(&mut lab);
     let read = lab.net.submit(id(1), Command::Read);
     lab.pass(ELECTION / 100);
-    receive(&mut lab, 3, EARLIER, 1, Body::AnsweredRead { incarnation: 1, sequence: 1, upto: Index(1) });
+    receive(&mut lab, 3, EARLIER, 1, Body::AnsweredRead { incarnation: 2, sequence: 1, upto: Index(1) });
     lab.pass(ELECTION / 2);
     assert_eq!(outcome(&lab, id(1), read), None);
     receive(&mut lab, 2, LEADER, 1, Body::Commit);
@@ -250,7 +253,7 @@ pub fn a_node_confirms_no_committed_entry_that_is_not_on_its_disk() {
 
 fn in_the_second_epoch() -> Lab {
     let mut lab = started();
-    let change = Entry { ballot: LEADER, payload: Payload::Voters(voters(&[1, 2]).into()) };
+    let change = Entry { ballot: LEADER, payload: Payload::Voters(unnamed(voters(&[1, 2]))) };
     let entries = [change].into_iter().collect();
     receive(&mut lab, 2, LEADER, 1, Body::Accept { prev: LogId::ZERO, entries, found: Index::ZERO });
     assert_eq!(lab.status(id(1)).epoch, Index(1));
@@ -263,7 +266,7 @@ fn accept_after(prev: LogId, of: Ballot) -> Body {
 
 #[test]
 pub fn forwarding_works_with_an_endless_election_timeout() {
-    let mut lab = Lab::with(&[1], &[1, 2, 3], |config| config.election_timeout = Duration::MAX);
+    let mut lab = Lab::upgraded(&[1], &[1, 2, 3], |config| config.election_timeout = Duration::MAX);
     lab.pass(ELECTION / 100);
     follow(&mut lab);
 
@@ -294,8 +297,8 @@ pub fn an_invalid_message_changes_only_its_counter() {
     let too_large = Bytes::from(vec![0; 2 << 20]);
     let large = Entries::from(vec![Entry { ballot: LEADER, payload: Payload::Data(too_large.clone()) }]);
     let mut large_chunk = snapshot(5);
-    if let Body::Part { bytes, .. } = &mut large_chunk {
-        *bytes = too_large;
+    if let Body::Part(chunk) = &mut large_chunk {
+        chunk.bytes = too_large;
     }
     let prev = LogId::ZERO;
     let end = LogId { ballot: LEADER, index: Index::END.previous() };
@@ -312,11 +315,11 @@ pub fn an_invalid_message_changes_only_its_counter() {
     }
 }
 
-const FORWARDED: Body = Body::Forwarded { incarnation: 1, sequence: 1, first: None };
+const FORWARDED: Body = Body::Forwarded { incarnation: 2, sequence: 1, first: None };
 
 #[test]
 pub fn a_stale_message_changes_only_its_counter() {
-    let forward = Body::Forward { incarnation: 1, sequence: 1, entries: entries(&[LEADER]) };
+    let forward = Body::Forward { incarnation: 2, sequence: 1, entries: entries(&[LEADER]) };
     let stale: Counter = |counters| &mut counters.stale;
     for (case, promised, body) in [
         ("a prepare for a lower ballot", ballot(4, 3), Body::Prepare),
@@ -357,7 +360,7 @@ pub fn a_follower_grants_a_pre_vote_once_its_leader_is_unresponsive_for_the_elec
 
 #[test]
 pub fn a_leader_sends_no_more_than_its_window() {
-    let mut lab = Lab::with(&[1], &[1, 2, 3], |config| {
+    let mut lab = Lab::upgraded(&[1], &[1, 2, 3], |config| {
         config.batch_entries_max = 1;
         config.inflight_bytes_max = entries(&[Ballot::ZERO; 2]).bytes_bound();
     });
@@ -389,12 +392,12 @@ pub fn a_read_asks_again_only_if_its_entries_are_overdue() {
         let mut lab = following();
         lab.net.submit(id(1), Command::Read);
         lab.pass(ELECTION / 100);
-        let response = Body::AnsweredRead { incarnation: 1, sequence: 1, upto: Index(upto) };
+        let response = Body::AnsweredRead { incarnation: 2, sequence: 1, upto: Index(upto) };
         receive(&mut lab, 3, LEADER, 0, response);
         lab.pass(pause);
 
         let sent = exchange(&mut lab, 2, heartbeat());
-        let query = Body::AskRead { incarnation: 1, sequence: 2 };
+        let query = Body::AskRead { incarnation: 2, sequence: 2 };
         assert_eq!(sent.contains(&query), asks, "{case}");
     }
 }
@@ -433,7 +436,7 @@ pub fn a_proposal_that_a_former_leader_has_not_replicated_ends_as_unknown_immedi
     let tag = lab.propose_and_pass(id(1), "b", ELECTION / 100);
     exchange(&mut lab, 3, Message { ballot: ballot(6, 3), ..heartbeat() });
 
-    let response = Body::Forwarded { incarnation: 1, sequence: 1, first: Some(Index(2)) };
+    let response = Body::Forwarded { incarnation: 2, sequence: 1, first: Some(Index(2)) };
     receive(&mut lab, 2, LEADER, 0, response);
     assert_eq!(outcome(&lab, id(1), tag), Some("unknown"));
 }
@@ -442,7 +445,7 @@ pub fn a_proposal_that_a_former_leader_has_not_replicated_ends_as_unknown_immedi
 pub fn a_compaction_waits_for_committed_entries_but_not_for_uncommitted_ones() {
     // With eight committed entries, no request comes while half of the log is about to be delivered.
     for (committed, requested) in [(3, 3), (8, 7)] {
-        let mut lab = Lab::with(&[1], &[1, 2, 3], |config| {
+        let mut lab = Lab::upgraded(&[1], &[1, 2, 3], |config| {
             config.log_bytes_max = entries(&[Ballot::ZERO; 4]).bytes_bound();
             config.batch_entries_max = 1;
         });
@@ -495,9 +498,9 @@ pub fn a_restarted_node_delivers_nothing_before_its_first_wake() {
 
 #[test]
 pub fn a_compaction_frees_the_voters_of_earlier_epochs() {
-    let mut lab = Lab::with(&[1], &[1, 2, 3], |config| config.log_keep_entries = 0);
-    let earlier = Arc::new(voters(&[1, 2]));
-    let changes = [earlier.clone(), voters(&[1, 2, 4]).into()];
+    let mut lab = Lab::upgraded(&[1], &[1, 2, 3], |config| config.log_keep_entries = 0);
+    let earlier = unnamed(voters(&[1, 2]));
+    let changes = [earlier.clone(), unnamed(voters(&[1, 2, 4]))];
     let entries =
         changes.into_iter().map(|voters| Entry { ballot: LEADER, payload: Payload::Voters(voters) });
     receive(&mut lab, 2, LEADER, 2, Body::Fetched { prev: LogId::ZERO, entries: entries.collect() });
@@ -511,22 +514,9 @@ pub fn a_compaction_frees_the_voters_of_earlier_epochs() {
     assert_eq!(Arc::strong_count(&earlier), 1);
 }
 
-#[test]
-pub fn a_waiting_change_does_not_affect_the_nudges_of_voters_and_strangers() {
-    let mut lab = following();
-    lab.change_voters(id(1), &[1, 2, 3, 4]);
-
-    for (from, strangers) in [(4, 0), (STRANGER, 1)] {
-        receive(&mut lab, from, LEADER, 0, Body::Nudge);
-        assert_eq!(lab.status(id(1)).counters.strangers, strangers, "after the nudge of node {from}");
-    }
-
-    assert_eq!(exchange(&mut lab, 3, in_a_later_epoch(LEADER, Body::Nudge)), [fetch(0)]);
-}
-
 /// Node 1 leads five voters, and has one entry that no other node has acknowledged.
 fn leading() -> (Lab, Ballot) {
-    let mut lab = Lab::with(&[1, 2, 3], &[1, 2, 3, 4, 5], |_| {});
+    let mut lab = Lab::upgraded(&[1, 2, 3], &[1, 2, 3, 4, 5], |_| {});
     lab.allow(|from, _, body| from == 1 || *body != Body::PreVote);
     lab.elect();
     lab.pass(ELECTION);
@@ -541,7 +531,7 @@ fn leading() -> (Lab, Ballot) {
 pub fn a_leader_counts_the_copies_of_the_latest_and_of_earlier_forwarded_batches() {
     let (mut lab, own) = leading();
     for (sequence, repeated) in [(1, 0), (2, 0), (1, 1), (2, 2)] {
-        let forward = Body::Forward { incarnation: 1, sequence, entries: entries(&[Ballot::ZERO]) };
+        let forward = Body::Forward { incarnation: 2, sequence, entries: entries(&[Ballot::ZERO]) };
         receive(&mut lab, 2, own, 0, forward);
         assert_eq!(lab.status(id(1)).counters.repeated_forwards, repeated, "after batch {sequence}");
     }

@@ -68,7 +68,13 @@ pub fn a_leader_that_steps_down_repeats_its_query_immediately() {
 
     lab.allow(|_, _, _| true);
     let ballot = lab.status(leader).ballot.next(lab::others(leader)[0]);
-    let nudge = Message { epoch: Index::ZERO, ballot, committed: Index::ZERO, body: Body::Nudge };
+    let nudge = Message {
+        envelope: lab.envelope(ballot.node, leader),
+        epoch: Index::ZERO,
+        ballot,
+        committed: Index::ZERO,
+        body: Body::Nudge,
+    };
     lab.net.send(ballot.node, leader, nudge);
     lab.pass(ELECTION / 10);
     assert_eq!(outcome(&lab, leader, tag), Some("readable"));

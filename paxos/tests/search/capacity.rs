@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use quorate_machine::{Effect, Input, Machine as _, Outbox, Tag, Time};
 use quorate_paxos::log::{Command, Config, Event, Log, Payload, Refusal};
+use quorate_subjects::paxos::log::unnamed;
 
 /// What an entry takes besides its payload.
 const ENTRY_BYTES: usize = 32;
@@ -40,7 +41,7 @@ pub(super) fn payloads(command: &Command) -> &[Bytes] {
 
 fn bytes_of(command: &Command) -> usize {
     if let Command::ChangeVoters(voters) = command {
-        return ENTRY_BYTES + Payload::Voters(voters.clone().into()).len();
+        return ENTRY_BYTES + Payload::Voters(unnamed(voters.clone())).len();
     }
     payloads(command).iter().map(|payload| ENTRY_BYTES + payload.len()).sum()
 }

@@ -35,7 +35,7 @@ pub(super) fn count_filled(coverage: &mut Coverage) {
 
 /// A node of a run with all inputs has emitted an event. `imported` is where the latest bootstrap has started.
 pub(super) fn count_event(coverage: &mut Coverage, node: &Node, event: &Event, imported: Option<LogId>) {
-    let has_joined = imported.is_some() && node.load.config.joins;
+    let has_joined = imported.is_some() && !node.load.config.voters.contains(node.id);
     let restored = if let Event::Restore { snapshot } = event { Some(snapshot.last) } else { None };
     let log = node.log.machine();
     let completes_at_first = matches!(event, Event::Proposed { .. }) && log.status().epoch == Index::ZERO;

@@ -86,9 +86,7 @@ pub trait Log:
     fn start(settings: &Settings, image: Self::Image, seed: Seed, now: Time) -> Result<Self, Self::Error>;
 
     /// The disk of a node once the nodes n1 to n3 have created the cluster.
-    fn first_image(_: NodeId) -> Self::Image {
-        Self::Image::default()
-    }
+    fn first_image(id: NodeId) -> Self::Image;
 
     fn proposal(payload: Bytes) -> Self::Command;
 

@@ -1,5 +1,6 @@
 //! Simulated Paxos clusters.
 
+pub mod identities;
 pub mod log;
 #[cfg(feature = "paxos")]
 pub mod registers;

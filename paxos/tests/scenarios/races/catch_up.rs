@@ -2,7 +2,8 @@
 
 use core::time::Duration;
 
-use quorate_paxos::log::{Body, Command, Entries, Entry, Epoch, Index, LogId, Message, Payload, Vote};
+use quorate_paxos::log::{Body, Chunk, Command, Entries, Entry, Epoch, Index, LogId, Message, Payload, Vote};
+use quorate_subjects::paxos::log::unnamed;
 
 use super::{
     super::{
@@ -26,8 +27,14 @@ pub fn a_snapshot_of_entries_that_are_not_delivered_is_rejected() {
 pub fn a_snapshot_that_ends_before_its_epoch_is_ignored() {
     let mut lab = started();
     let last = LogId { ballot: LEADER, index: Index(1) };
-    let epoch = Epoch { since: Index(2), voters: voters(&[1, 2, 3]).into() };
-    receive(&mut lab, 2, last.ballot, 1, Body::Part { last, epoch, part: 0, parts: 1, bytes: "a".into() });
+    let epoch = Epoch { since: Index(2), voters: unnamed(voters(&[1, 2, 3])) };
+    receive(
+        &mut lab,
+        2,
+        last.ballot,
+        1,
+        Body::Part(Box::new(Chunk { last, epoch, part: 0, parts: 1, bytes: "a".into() })),
+    );
     let counters = lab.status(id(1)).counters;
 
     lab.restart(id(1));
@@ -48,7 +55,7 @@ pub fn a_snapshot_of_an_earlier_epoch_is_ignored() {
 
 #[test]
 pub fn a_transfer_that_has_waited_for_its_snapshot_needs_no_second_request() {
-    let mut lab = Lab::with(&[1], &[1, 2, 3], |config| config.log_keep_entries = 0);
+    let mut lab = Lab::upgraded(&[1], &[1, 2, 3], |config| config.log_keep_entries = 0);
     lab.pass(ELECTION / 100);
     let accept = Body::Accept { prev: LogId::ZERO, entries: entries(&[LEADER]), found: Index::ZERO };
     receive(&mut lab, 2, LEADER, 1, accept);
@@ -58,15 +65,15 @@ pub fn a_transfer_that_has_waited_for_its_snapshot_needs_no_second_request() {
     lab.compact(id(1), "a");
     receive(&mut lab, 3, LEADER, 0, fetch(0));
     lab.pass(ELECTION / 2);
-    assert!(lab.net.lost().iter().any(|(_, _, message)| matches!(message.body, Body::Part { .. })));
+    assert!(lab.net.lost().iter().any(|(_, _, message)| matches!(message.body, Body::Part(_))));
 }
 
 /// The receiver of a chunk relies on its sender to stay in its epoch.
 #[test]
 pub fn a_transfer_that_has_waited_for_its_snapshot_also_waits_for_the_epoch() {
-    let mut lab = Lab::with(&[1], &[1, 2, 3], |config| config.log_keep_entries = 0);
+    let mut lab = Lab::upgraded(&[1], &[1, 2, 3], |config| config.log_keep_entries = 0);
     lab.pass(ELECTION / 100);
-    let payloads = [Payload::Data("a".into()), Payload::Voters(voters(&[1, 2]).into())];
+    let payloads = [Payload::Data("a".into()), Payload::Voters(unnamed(voters(&[1, 2])))];
     let entries = payloads.into_iter().map(|payload| Entry { ballot: LEADER, payload }).collect();
     receive(&mut lab, 2, LEADER, 1, Body::Accept { prev: LogId::ZERO, entries, found: Index::ZERO });
 
@@ -80,7 +87,7 @@ pub fn a_transfer_that_has_waited_for_its_snapshot_also_waits_for_the_epoch() {
 
     let disk = lab.net.disk(id(1)).expect("its own records");
     assert_eq!((disk.base.index, disk.committed), (Index(1), Index(1)), "only the snapshot is on disk");
-    assert!(!lab.net.lost().iter().any(|(_, _, message)| matches!(message.body, Body::Part { .. })));
+    assert!(!lab.net.lost().iter().any(|(_, _, message)| matches!(message.body, Body::Part(_))));
 }
 
 #[test]
@@ -113,7 +120,8 @@ pub fn a_leader_resends_for_a_range_or_for_a_plain_fetch() {
         lab.net.lost();
 
         let ballot = lab.status(leader).ballot;
-        let request = Message { epoch: Index::ZERO, ballot, committed: after, body };
+        let envelope = lab.envelope(others(leader)[0], leader);
+        let request = Message { envelope, epoch: Index::ZERO, ballot, committed: after, body };
         lab.net.send(others(leader)[0], leader, request);
         lab.pass(ELECTION / 100);
 
@@ -137,7 +145,7 @@ pub fn the_early_accepts_of_a_past_leader_are_dropped() {
 /// The leader would resend in vain, and back off.
 #[test]
 pub fn a_full_log_fetches_nothing() {
-    let mut lab = Lab::with(&[1], &[1, 2, 3], |config| config.log_bytes_max = 2 << 20);
+    let mut lab = Lab::upgraded(&[1], &[1, 2, 3], |config| config.log_bytes_max = 2 << 20);
     lab.pass(ELECTION / 100);
     lab.net.lose(|_, _, _| true);
 
@@ -183,7 +191,7 @@ pub fn a_follower_responds_once_and_fetches_only_what_it_lacks() {
 
 #[test]
 pub fn a_node_without_a_leader_fetches_from_one_node_at_a_time() {
-    let mut lab = Lab::with(&[1], &[1, 2, 3], |config| config.election_timeout = 10 * ELECTION);
+    let mut lab = Lab::upgraded(&[1], &[1, 2, 3], |config| config.election_timeout = 10 * ELECTION);
     for (pause, from, committed, body, expected, why) in [
         (Duration::ZERO, 2, 0, Body::Nudge, None, "node 2 has nothing new"),
         (Duration::ZERO, 2, 9, Body::Nudge, Some(fetch(0)), "node 2 is ahead"),
@@ -225,21 +233,10 @@ pub fn a_transfer_is_replaced_only_if_its_sender_is_unresponsive_or_has_dropped_
     }
 }
 
-/// A membership change waits for a joining node that is up but behind.
-#[test]
-pub fn a_joining_node_reports_that_it_lacks_the_requested_entries() {
-    let mut lab = Lab::with(&[1], &[2, 3], |_| {});
-    receive(&mut lab, 2, LEADER, 1, fetched(&[LEADER]));
-    for after in 0..3 {
-        let responses = exchange(&mut lab, 3, message(LEADER, 2, fetch(after)));
-        assert_eq!(responses.contains(&Body::Nudge), after > 1, "after {after}");
-    }
-}
-
 #[test]
 pub fn an_installed_snapshot_keeps_a_later_membership_change() {
     let mut lab = started();
-    let payloads = [Payload::Data("a".into()), Payload::Voters(voters(&[1, 2]).into())];
+    let payloads = [Payload::Data("a".into()), Payload::Voters(unnamed(voters(&[1, 2])))];
     let entries = payloads.into_iter().map(|payload| Entry { ballot: LEADER, payload }).collect();
     receive(&mut lab, 2, LEADER, 0, Body::Accept { prev: LogId::ZERO, entries, found: Index::ZERO });
     receive(&mut lab, 3, LEADER, 1, snapshot(1));
@@ -251,7 +248,7 @@ pub fn an_installed_snapshot_keeps_a_later_membership_change() {
 #[test]
 pub fn a_joining_node_retransmits_its_request_before_an_election_timeout() {
     for parts in [1, 2] {
-        let mut lab = Lab::with(&[1], &[2, 3], |_| {});
+        let mut lab = Lab::upgraded(&[1], &[2, 3], |_| {});
         exchange(&mut lab, 2, message(LEADER, 9, chunk(5, 0, parts)));
         lab.pass(ELECTION / 2);
         assert!(matches!(lab.net.lost()[..], [(_, _, Message { body: Body::Fetch { .. }, .. })]), "{parts}");
@@ -261,7 +258,7 @@ pub fn a_joining_node_retransmits_its_request_before_an_election_timeout() {
 /// Otherwise it would never reject an entry, and so never ask for a snapshot.
 #[test]
 pub fn a_full_log_reports_a_gap_until_it_has_rejected_entries() {
-    let mut lab = Lab::with(&[1], &[1, 2, 3], |config| config.log_bytes_max = 1_000);
+    let mut lab = Lab::upgraded(&[1], &[1, 2, 3], |config| config.log_bytes_max = 1_000);
     let entries =
         Entries::from(vec![Entry { ballot: LEADER, payload: Payload::Data(vec![7; 900].into()) }; 3]);
     receive(&mut lab, 2, LEADER, 0, Body::Accept { prev: LogId::ZERO, entries, found: Index::ZERO });
@@ -285,7 +282,7 @@ pub fn an_accept_that_overlaps_with_the_snapshot_extends_the_log() {
 #[test]
 pub fn a_response_to_a_resumed_transfer_ends_where_the_first_one_would() {
     let [first, resumed] = [0, 3].map(|chunks| {
-        let mut lab = Lab::with(&[1], &[1, 2, 3], |config| {
+        let mut lab = Lab::upgraded(&[1], &[1, 2, 3], |config| {
             config.log_keep_entries = 0;
             config.snapshot_part_bytes_max = 5;
         });

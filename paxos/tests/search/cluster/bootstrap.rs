@@ -21,7 +21,8 @@ impl Cluster<'_> {
         self.shape.edits_lists = false;
         let config = self.shape.config(NodeId(1), &mut self.dice);
         let mut disk = Image::default();
-        for record in config.bootstrap(last, state.clone()).expect("a valid start") {
+        let seed = Seed::from_parts(self.dice.0.draw(), 0);
+        for record in config.bootstrap(last, state.clone(), seed).expect("a valid start") {
             let starts =
                 Log::recover(config.clone(), disk.clone(), Seed::from_parts(0, 0), Time::ZERO).is_ok();
             assert!(!starts || disk == Image::default(), "a node starts from an interrupted bootstrap");
@@ -34,7 +35,7 @@ impl Cluster<'_> {
             self.nodes.push(Node::start(id, &self.shape, Image::default(), &mut self.dice));
         }
         self.network = Network::default();
-        self.oracle.on_bootstrap(last, config.voters, state);
+        self.oracle.on_bootstrap(last, self.nodes[0].log.machine().identity().own, state);
         self.rates.change = 40; // the other nodes become voters
     }
 }

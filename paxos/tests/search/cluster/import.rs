@@ -5,6 +5,7 @@ use quorate_paxos::{
     log::{Epoch, Image, Index, LogId, Snapshot, Voters},
     synod::Ballot,
 };
+use quorate_subjects::paxos::log::{founded_image, unnamed};
 
 use super::{Cluster, Shape};
 
@@ -13,12 +14,12 @@ pub(super) const LAST: LogId = LogId { ballot: Ballot { round: 7, node: NodeId(9
 
 /// The disk with which a node first starts.
 pub(super) fn first_disk(id: NodeId, shape: &Shape) -> Image {
+    let voters = Voters::majority((1..=shape.voters).map(NodeId)).expect("distinct ids");
     if !shape.edits_lists || id.0 > shape.voters {
-        return Image::default();
+        return founded_image(id, voters.ids());
     }
 
-    let voters = Voters::majority((1..=shape.voters).map(NodeId)).expect("distinct ids");
-    let epoch = Epoch { since: Index::ZERO, voters: voters.into() };
+    let epoch = Epoch { since: Index::ZERO, voters: unnamed(voters) };
     let snapshot = Some(Snapshot::new(LAST, epoch, vec!["imported".into()]));
     Image { promised: LAST.ballot, base: LAST, committed: LAST.index, snapshot, ..Image::default() }
 }

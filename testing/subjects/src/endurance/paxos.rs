@@ -10,7 +10,7 @@ use super::{
     BATCH_BYTES_MAX, CHUNK_BYTES, Cluster, INFLIGHT_BYTES_MAX, JOINING, LOG_BYTES_MAX, Log, Meaning,
     Progress, Request, Server, Settings,
 };
-use crate::paxos::log::{spec::Refinement, voters_in};
+use crate::paxos::log::{founded_image, spec::Refinement, voters_in};
 
 impl Log for Paxos {
     shared_methods!();
@@ -18,7 +18,6 @@ impl Log for Paxos {
     fn start(settings: &Settings, image: Image, seed: Seed, now: Time) -> Result<Self, RecoverError> {
         let voters = Voters::majority(settings.voters.iter().copied()).expect("distinct ids");
         let config = Config {
-            joins: settings.id == JOINING,
             log_bytes_max: LOG_BYTES_MAX,
             log_keep_entries: settings.log_keep_entries,
             proposal_bytes_max: CHUNK_BYTES,
@@ -29,6 +28,10 @@ impl Log for Paxos {
         };
 
         Self::recover(config, image, seed, now)
+    }
+
+    fn first_image(id: NodeId) -> Image {
+        founded_image(id, &[1, 2, 3].map(NodeId))
     }
 
     fn compaction(upto: u64, chunks: Vec<Bytes>) -> Command {

@@ -18,11 +18,12 @@ pub mod samples;
 #[cfg(feature = "paxos")]
 mod script;
 pub(crate) mod spec;
+pub mod wals;
 
 use core::time::Duration;
 
-use quorate_machine::{NodeId, Rng};
-use quorate_paxos::log::{Command, Config, Entry, Event, Index, Log, Payload};
+use quorate_machine::{Lab, NodeId, Rng};
+use quorate_paxos::log::{Command, Config, Entry, Event, Image, Index, Log, Members, Payload};
 use quorate_quorum::Voters;
 use quorate_sim::{Invariant, Plan, View};
 
@@ -30,7 +31,9 @@ pub use self::cluster::Service;
 use self::cluster::{Protocol, adaptive::Stage};
 #[doc(hidden)]
 pub use self::durability::is_durable;
+use super::identities::{SHARED_WAL, founded, founded_with};
 pub use crate::plans::{self, DISK_TIMEOUT, ELECTION_TIMEOUT, HEARTBEAT};
+use crate::streams;
 
 /// The interface of the replicated log, for the files that several clusters share.
 mod api {
@@ -122,7 +125,44 @@ impl Cluster {
     }
 }
 
+/// The disk of node `id` in a cluster that these nodes have just created. It is empty on any other node.
+pub fn founded_image(id: NodeId, initial: &[NodeId]) -> Image {
+    Image { identity: founded(id, initial), ..Image::default() }
+}
+
+/// A lab in which these nodes have just created their cluster, and are all down.
+pub fn founded_lab(initial: &[NodeId]) -> Lab<Log> {
+    let mut lab = Lab::new();
+    for &id in initial {
+        lab.replace_disk(id, founded_image(id, initial));
+    }
+    lab
+}
+
+/// The disk of a node that 0.1.13 has started once. Its WAL and its cluster have the id zero.
+pub fn image_of_last_release() -> Image {
+    Image { incarnation: 1, ..Image::default() }
+}
+
+/// These voters, with the WAL ids of the last release.
+pub fn unnamed(voters: Voters) -> std::sync::Arc<Members> {
+    Members::without_wal_ids(voters).into()
+}
+
 impl Protocol for Cluster {
+    /// In a third of the plans, the last release has created the cluster. Node 5 then still joins with an empty WAL.
+    fn first_image(&self, id: NodeId, plan: &Plan) -> Image {
+        let initial = self.first_voters(plan);
+        let is_upgraded = Rng::new(plan.seed).fork(streams::WALS).below(3) == 0;
+        if is_upgraded && (initial.contains(id) || id != NodeId(5)) {
+            image_of_last_release()
+        } else if self.changes_voters {
+            founded_image(id, initial.ids())
+        } else {
+            Image { identity: founded_with(id, initial.ids(), |_| SHARED_WAL), ..Image::default() }
+        }
+    }
+
     fn configure(&self, id: NodeId, plan: &Plan, applied: Index) -> Config {
         let initial = self.first_voters(plan);
         let is_initial = initial.contains(id);
@@ -159,8 +199,6 @@ impl Protocol for Cluster {
             },
             outcome_timeout: Duration::from_millis(pick(&outcome_millis) as u64),
             proposal_bytes_max: pick(&[8, 64]),
-            // An initial member may set it, too.
-            joins: !is_initial || pick(&[0, 0, 0, 1]) == 1,
             applied,
             ..Config::new(id, voters)
         }
@@ -168,7 +206,7 @@ impl Protocol for Cluster {
 
     /// A joining node does not ignore its list of voters, because these are its contacts.
     fn voters_of<'a>(&self, config: &'a mut Config) -> Option<&'a mut Voters> {
-        (!config.joins).then_some(&mut config.voters)
+        config.voters.contains(config.id).then_some(&mut config.voters)
     }
 
     fn deciding_voters(&self, view: &View<'_, Self>) -> Option<Voters> {
@@ -250,10 +288,10 @@ fn uncommitted(log: &Log) -> impl Iterator<Item = &Entry> {
 
 /// The voters of a membership change that is in the log and not committed.
 fn next_voters(log: &Log) -> Option<&Voters> {
-    uncommitted(log).find_map(voters_in)
+    uncommitted(log).find_map(voters_in).map(Members::voters)
 }
 
-pub(crate) fn voters_in(entry: &Entry) -> Option<&Voters> {
+pub(crate) fn voters_in(entry: &Entry) -> Option<&Members> {
     if let Payload::Voters(voters) = &entry.payload { Some(voters) } else { None }
 }
 

@@ -4,6 +4,7 @@
 mod capacity;
 mod edges;
 mod service;
+pub mod wals;
 
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
@@ -14,6 +15,7 @@ use quickcheck::{Arbitrary, Gen};
 use quorate_consistency::spec::Spec;
 use quorate_machine::{Effect, NodeId, Rng, Tag};
 use quorate_paxos::{
+    identity::Envelope,
     registers::{
         Answer, Body, Cell, Command, Config, Event, Image, Message, Record, Refusal, Registers, Request,
     },
@@ -29,6 +31,10 @@ use quorate_sim::{
 };
 
 pub use self::edges::seed_with_edge_cases;
+use super::identities::{
+    SAMPLE_ENVELOPE, SAMPLE_HELLO, SHARED_WAL, envelope_for, founded_with, is_on_disk, random_envelope,
+    random_hello, sample_identity,
+};
 use crate::{
     observe::events,
     plans,
@@ -65,7 +71,22 @@ impl Subject for Cluster {
     }
 
     fn app(&self, _: NodeId, plan: &Plan) -> Clients {
-        Clients { edge_cases: edges::per_node(plan), ..Clients::default() }
+        Clients {
+            edge_cases: edges::per_node(plan),
+            creates_cluster: wals::are_lost(plan),
+            ..Clients::default()
+        }
+    }
+
+    fn first_image(&self, id: NodeId, plan: &Plan) -> Image {
+        if wals::are_lost(plan) {
+            return Image::default();
+        }
+        Image { identity: founded_with(id, voters(plan).ids(), |_| SHARED_WAL), ..Image::default() }
+    }
+
+    fn survives_wipe(&self) -> bool {
+        true
     }
 
     fn command(&self, k: u64, rng: &mut Rng) -> Command {
@@ -129,6 +150,7 @@ impl Subject for Cluster {
     fn invariants(&self) -> Vec<Box<dyn Invariant<Self>>> {
         vec![
             Box::new(Votes::default()),
+            Box::new(wals::OnlyInitialWalsCount::default()),
             Box::new(capacity::RejectionsAreDue::default()),
             Box::new(service::NodesServeAgain),
             Box::new(Linearizable::new(Versioned)),
@@ -242,7 +264,7 @@ impl Spec for Versioned {
     }
 
     fn key(&self, op: &Command) -> Bytes {
-        op.key().clone()
+        op.key().cloned().unwrap_or_default()
     }
 
     fn is_read_only(&self, op: &Command, ret: Option<&Ret>) -> bool {
@@ -256,10 +278,18 @@ pub struct Clients {
     pending: LiteMap<Tag, Command>,
     /// How many more edge cases they submit, each after an outcome.
     edge_cases: u8,
+    /// Whether the operator requests a new cluster at every start, even after a lost disk.
+    creates_cluster: bool,
 }
 
 impl App<Registers> for Clients {
     type Op = Call<Command, Ret>;
+
+    fn on_start(&mut self, answers: &mut Answers<'_, Command, Self::Op>) {
+        if self.creates_cluster {
+            answers.submit(Command::NewCluster);
+        }
+    }
 
     fn on_client(
         &mut self,
@@ -402,6 +432,7 @@ fn check_durable(node: NodeId, image: &Image, message: &Message) -> Result<(), S
         Body::Answer(Answer::Accepted { ballot }) => voted >= *ballot,
         // It only makes the proposer try a higher ballot.
         Body::Answer(Answer::Outdated { .. }) => true,
+        Body::Hello(hello) => is_on_disk(hello, image.identity.as_ref()),
     };
 
     if is_durable { Ok(()) } else { Err(format!("{node} sends {message:?} before that is on disk")) }
@@ -466,7 +497,7 @@ impl Scripted for Cluster {
         let voters = if below(g, 16) == 0 { u64::arbitrary(g) } else { near.status().voters };
         let key = random_key(g);
         let body = random_body(g, near, &key);
-        Message { voters, key, body }
+        Message { envelope: random_envelope(g, envelope_for(near.identity())), voters, key, body }
     }
 
     fn plausible_command(&self, g: &mut Gen, near: &Registers) -> Command {
@@ -548,13 +579,18 @@ impl Scripted for Cluster {
             ("incarnation", Record::Incarnation { number: 1, rounds: 300, voters: 4 }),
             ("promise", Record::Promise { key: key.clone(), ballot }),
             ("vote", Record::Vote { key: key.clone(), vote }),
+            ("identity", Record::Identity(sample_identity())),
         ];
 
         let mut golden = Golden::in_file("tests/golden/registers.hex");
-        for (kind, body) in requests.into_iter().chain(answers) {
-            let message = Message { voters: 4, key: key.clone(), body };
+        for (kind, body) in requests.into_iter().chain(answers).chain([("hello", Body::Hello(SAMPLE_HELLO))])
+        {
+            let message = Message { envelope: Envelope::ZERO, voters: 4, key: key.clone(), body };
             golden = golden.sample(format!("message {kind}"), encode(&message));
         }
+        let body = Body::Request(Request::Prepare { ballot });
+        let addressed = Message { envelope: SAMPLE_ENVELOPE, voters: 4, key, body };
+        golden = golden.sample("message addressed prepare", encode(&addressed));
         for (kind, record) in records {
             golden = golden.sample(format!("record {kind}"), encode(&record));
         }
@@ -569,7 +605,7 @@ impl Scripted for Cluster {
         match effect {
             Effect::Send { message, .. } => Some(!matches!(
                 message.body,
-                Body::Answer(Answer::Outdated { .. } | Answer::Held { vote: None, .. })
+                Body::Answer(Answer::Outdated { .. } | Answer::Held { vote: None, .. }) | Body::Hello(_)
             )),
             Effect::Emit(event) => Some(!matches!(event, Event::Refused { .. })),
             Effect::Persist { .. } => None,
@@ -625,13 +661,14 @@ fn random_body(g: &mut Gen, node: &Registers, key: &Bytes) -> Body {
     let incarnation = near(g, node.status().incarnation);
     let sequence = 1 + below(g, 12);
 
-    match below(g, 8) {
+    match below(g, 9) {
         0 => Body::Request(Request::Read { incarnation, sequence }),
         1 => Body::Request(Request::Prepare { ballot }),
         2 => Body::Request(Request::Accept { ballot, cell }),
         3 => Body::Answer(Answer::Held { incarnation, sequence, vote }),
         4 | 5 => Body::Answer(Answer::Promised { ballot, vote }),
         6 => Body::Answer(Answer::Accepted { ballot }),
+        7 => Body::Hello(random_hello(g, envelope_for(node.identity()))),
         _ => Body::Answer(Answer::Outdated { ballot, promised: random_ballot(g, ballot) }),
     }
 }

@@ -32,6 +32,7 @@ impl Cluster {
         for id in IDS {
             lab.start(id, config(id, IDS)).expect("a valid configuration");
         }
+        lab.submit(IDS[0], Command::NewCluster);
 
         let links = NarrowLinks::new(BYTES_PER_SECOND, Message::bytes_bound);
         let mut cluster = Self { lab, links, leader: IDS[0], followers: [IDS[1], IDS[2]] };

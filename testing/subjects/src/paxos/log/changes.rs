@@ -41,7 +41,7 @@ impl Invariant<Cluster> for ChangesAreSafe {
                 Event::Committed { first, entries } => {
                     for (nth, entry) in (0..).zip(entries.iter()) {
                         if let Payload::Voters(voters) = &entry.payload {
-                            self.changes.insert(first.plus(nth), (**voters).clone());
+                            self.changes.insert(first.plus(nth), voters.voters().clone());
                         }
                     }
                 }

@@ -5,7 +5,11 @@ use std::sync::Arc;
 use quickcheck::{Arbitrary, Gen};
 use quorate_machine::NodeId;
 use quorate_paxos::{
-    log::{Body, Command, Config, Entries, Entry, Epoch, Index, Log, LogId, Message, Payload, Role, Vote},
+    identity::{Envelope, Peer},
+    log::{
+        Body, Chunk, Command, Config, Entries, Entry, Epoch, Index, Log, LogId, Members, Message, Payload,
+        Role, Vote,
+    },
     synod::Ballot,
 };
 use quorate_quorum::Voters;
@@ -15,7 +19,10 @@ use quorate_sim::{
 };
 
 use super::{VOTER_SETS, voter_set};
-use crate::properties::{SettingsGenerator, bytes};
+use crate::{
+    paxos::identities::{envelope_for, random_envelope, random_hello},
+    properties::{SettingsGenerator, bytes},
+};
 
 /// The numbers in a machine's state. Random values are usually equal to one of them, or close to it.
 #[derive(Clone, Copy, Debug)]
@@ -26,6 +33,8 @@ pub(super) struct Scene {
     committed: u64,
     delivered: u64,
     role: Role,
+    /// That of a message from a voter.
+    envelope: Envelope,
 }
 
 impl Scene {
@@ -38,6 +47,7 @@ impl Scene {
             committed: status.committed.0,
             delivered: status.delivered.0,
             role: status.role,
+            envelope: envelope_for(log.identity()),
         }
     }
 
@@ -64,12 +74,18 @@ impl Scene {
 
     fn entries(self, g: &mut Gen) -> Entries {
         let ballot = self.ballot(g);
-        (0..below(g, 5)).map(|_| Entry { ballot, payload: payload(g) }).collect()
+        (0..below(g, 5)).map(|_| Entry { ballot, payload: self.payload(g) }).collect()
     }
-}
 
-fn payload(g: &mut Gen) -> Payload {
-    if below(g, 16) == 0 { Payload::Voters(Arc::new(voters(g))) } else { Payload::Data(bytes(g, 40)) }
+    fn payload(self, g: &mut Gen) -> Payload {
+        if below(g, 16) == 0 { Payload::Voters(self.members(g)) } else { Payload::Data(bytes(g, 40)) }
+    }
+
+    fn members(self, g: &mut Gen) -> Arc<Members> {
+        let voters = voters(g);
+        let peers = voters.incoming().map(|node| Peer { node, wal: random_envelope(g, self.envelope).from });
+        Arc::new(Members::new(peers).expect("distinct ids"))
+    }
 }
 
 fn voters(g: &mut Gen) -> Voters {
@@ -97,11 +113,12 @@ pub(super) fn message(g: &mut Gen, scene: Scene) -> Message {
         _ => body(g, scene),
     };
     let ballot = if is_favorable { scene.ballot } else { scene.ballot(g) };
-    Message { epoch: scene.epoch(g), ballot, committed: scene.index(g), body }
+    let envelope = random_envelope(g, scene.envelope);
+    Message { envelope, epoch: scene.epoch(g), ballot, committed: scene.index(g), body }
 }
 
 fn body(g: &mut Gen, scene: Scene) -> Body {
-    match below(g, 22) {
+    match below(g, 23) {
         0 => Body::PreVote,
         1 => Body::PreVoted { free: bool::arbitrary(g) },
         2 => Body::Prepare,
@@ -130,8 +147,8 @@ fn body(g: &mut Gen, scene: Scene) -> Body {
         12 | 13 => {
             let part = u32::try_from(below(g, 3)).unwrap_or(0);
             let parts = if below(g, 8) == 0 { u32::arbitrary(g) } else { 2 };
-            let epoch = Epoch { since: scene.epoch(g), voters: Arc::new(voters(g)) };
-            Body::Part { last: scene.id(g), epoch, part, parts, bytes: bytes(g, 30) }
+            let epoch = Epoch { since: scene.epoch(g), voters: scene.members(g) };
+            Body::Part(Box::new(Chunk { last: scene.id(g), epoch, part, parts, bytes: bytes(g, 30) }))
         }
         14 => {
             let (incarnation, sequence) = request_id(g);
@@ -153,17 +170,19 @@ fn body(g: &mut Gen, scene: Scene) -> Body {
         18 => Body::Nudge,
         19 => Body::Probe { target: scene.index(g) },
         20 => Body::FetchWithRanges { after: scene.index(g) },
+        21 => Body::Hello(random_hello(g, scene.envelope)),
         _ => Body::MissingRange { after: scene.index(g), upto: scene.index(g) },
     }
 }
 
 /// A command of any kind. Some exceed a limit.
 pub(super) fn command(g: &mut Gen, scene: Scene) -> Command {
-    match below(g, 12) {
+    match below(g, 13) {
         0..4 => Command::Propose(bytes(g, 70)),
         4 => Command::ProposeAll((0..below(g, 4)).map(|_| bytes(g, 70)).collect()),
         5..8 => Command::Read,
         8 => Command::ChangeVoters(voters(g)),
+        9 => Command::NewCluster,
         _ => Command::Compact { upto: Index(near(g, scene.delivered)), state: bytes(g, 70) },
     }
 }
@@ -185,7 +204,6 @@ pub(super) fn config(g: &mut Gen, id: NodeId, plan: &Plan) -> Config {
         heartbeat: settings.millis(50),
         disk_timeout: settings.millis(200),
         outcome_timeout: settings.millis(2_000),
-        joins: settings.number(0) == 1,
         log_keep_entries: settings.number(5),
         applied: Index(settings.number(0)),
         ..Config::new(id, voters)

@@ -6,6 +6,8 @@
 
 use quorate_paxos::log::{Body, Image, Index, Log, LogId, Message};
 
+use crate::paxos::identities::is_on_disk;
+
 /// Whether a node with this disk may send the message. It has started in `first_epoch`.
 #[expect(clippy::match_same_arms, reason = "each kind has its own reason")]
 pub fn is_durable(message: &Message, log: &Log, image: &Image, first_epoch: Index) -> bool {
@@ -25,7 +27,7 @@ pub fn is_durable(message: &Message, log: &Log, image: &Image, first_epoch: Inde
             let is_committed = prev.index.plus(entries.len() as u64) <= message.committed;
             has_epoch && has_entries(log, image, prev.index) && (is_committed || has_promise)
         }
-        Body::Part { last, part, bytes, .. } => has_epoch && has_chunk(image, *last, *part, bytes),
+        Body::Part(chunk) => has_epoch && has_chunk(image, chunk.last, chunk.part, &chunk.bytes),
         // A later incarnation must not mistake the response for its own.
         Body::Forward { incarnation, .. } | Body::AskRead { incarnation, .. } => {
             super::starts(image.incarnation) >= *incarnation
@@ -37,6 +39,7 @@ pub fn is_durable(message: &Message, log: &Log, image: &Image, first_epoch: Inde
         // It only asks for a retransmission.
         Body::MissingRange { .. } => true,
         Body::Nudge => true, // it has only the header
+        Body::Hello(hello) => is_on_disk(hello, image.identity.as_ref()),
     }
 }
 

@@ -104,7 +104,7 @@ impl CommitRule for EpochsCommit {
         let latest_change = self.voters.range(..index).next_back().map(|(_, voters)| voters.clone());
         let voters = latest_change.unwrap_or_else(|| self.cluster.first_voters(view.plan()));
         if let Payload::Voters(voters) = &entry.payload {
-            self.voters.insert(index, (**voters).clone());
+            self.voters.insert(index, voters.voters().clone());
         }
 
         if !quorum_of_disks(view, &voters, |node| holds(node.image(), index, entry)) {

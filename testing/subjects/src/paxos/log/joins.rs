@@ -65,7 +65,7 @@ impl Invariant<Cluster> for ContactsAreNoVoters {
 
             let initial = self.0.first_voters(view.plan());
             let is_right = if initial.contains(step.node) {
-                *epoch.voters == initial
+                *epoch.voters.voters() == initial
             } else {
                 !epoch.voters.contains(step.node)
             };

@@ -114,8 +114,8 @@ fn effect_mark(
             Body::Fetch { .. } | Body::FetchWithRanges { .. } if status.leader.is_some() => {
                 Some(FETCHED_MISSING)
             }
-            Body::Part { parts, .. } if *parts > super::CHUNKS_MAX => Some(MANY_PARTS),
-            Body::Part { .. } => Some(SNAPSHOT_CHUNK_SENT),
+            Body::Part(chunk) if chunk.parts > super::CHUNKS_MAX => Some(MANY_PARTS),
+            Body::Part(_) => Some(SNAPSHOT_CHUNK_SENT),
             Body::Forward { .. } => Some(FORWARDED),
             Body::Forwarded { first: None, .. } if status.role != Role::Leader => Some(LATE_FORWARD),
             Body::Forwarded { first: None, .. } => Some(FORWARD_REJECTED),

@@ -3,7 +3,10 @@
 use std::collections::BTreeSet;
 
 use quorate_machine::{Effect, Input, InputOf, NodeId};
-use quorate_paxos::log::{Body, Command, Log, Message, Record, Role};
+use quorate_paxos::{
+    identity::Peer,
+    log::{Body, Command, Log, Members, Message, Record, Role},
+};
 use quorate_quorum::Voters;
 use quorate_sim::{Invariant, Node, Step, StepKind, View};
 
@@ -13,7 +16,8 @@ pub(super) fn all() -> Vec<Box<dyn Invariant<Cluster>>> {
     vec![Box::new(ChangesWait::default())]
 }
 
-/// A node appends or forwards its membership change only after a quorum of the new voters has responded.
+/// A node appends or forwards its membership change only after a quorum of the new voters has responded, and each
+/// node that it adds.
 #[derive(Default)]
 struct ChangesWait {
     changes: Vec<Change>,
@@ -22,8 +26,8 @@ struct ChangesWait {
 struct Change {
     node: NodeId,
     voters: Voters,
-    /// The node, and those that have reported their logs to it since the submission.
-    responded: BTreeSet<NodeId>,
+    /// The WALs that have reported their logs to the node since the submission.
+    responded: BTreeSet<Peer>,
 }
 
 impl Invariant<Cluster> for ChangesWait {
@@ -34,11 +38,11 @@ impl Invariant<Cluster> for ChangesWait {
     fn before(&mut self, node: NodeId, input: &InputOf<Log>) {
         match input {
             Input::Submit { command: Command::ChangeVoters(voters), .. } => {
-                self.changes.push(Change { node, voters: voters.clone(), responded: [node].into() });
+                self.changes.push(Change { node, voters: voters.clone(), responded: BTreeSet::new() });
             }
-            Input::Receive { from, message: Message { body: Body::Fetched { .. }, .. } } => {
+            Input::Receive { from, message: Message { envelope, body: Body::Fetched { .. }, .. } } => {
                 for change in self.changes.iter_mut().filter(|change| change.node == node) {
-                    change.responded.insert(*from);
+                    change.responded.insert(Peer { node: *from, wal: envelope.from });
                 }
             }
             _ => {}
@@ -51,9 +55,8 @@ impl Invariant<Cluster> for ChangesWait {
         }
 
         // A leader records the changes of other nodes as soon as it receives them, and its own when it is woken.
-        let log = view.node(step.node).and_then(Node::machine);
-        let leads = log.is_some_and(|log| log.role() == Role::Leader);
-        let appends_own = leads && step.kind == StepKind::Wake;
+        let Some(log) = view.node(step.node).and_then(Node::machine) else { return Ok(()) };
+        let appends_own = log.role() == Role::Leader && step.kind == StepKind::Wake;
 
         for effect in step.effects {
             let entries = match effect {
@@ -62,7 +65,7 @@ impl Invariant<Cluster> for ChangesWait {
                 _ => continue,
             };
             for voters in entries.iter().filter_map(voters_in) {
-                self.check(step.node, voters)?;
+                self.check(log, voters)?;
             }
         }
         Ok(())
@@ -70,12 +73,21 @@ impl Invariant<Cluster> for ChangesWait {
 }
 
 impl ChangesWait {
-    fn check(&self, node: NodeId, voters: &Voters) -> Result<(), String> {
+    fn check(&self, log: &Log, new: &Members) -> Result<(), String> {
+        let own = log.identity().own;
+        let is_ready = |change: &Change| {
+            let has_responded = |node| {
+                new.peers().any(|peer| peer.node == node && (peer == own || change.responded.contains(&peer)))
+            };
+            let mut added = new.incoming().filter(|node| !log.voters().contains(*node));
+            new.has_quorum(has_responded) && added.all(has_responded)
+        };
+
         let mut changes =
-            self.changes.iter().filter(|change| change.node == node && change.voters == *voters);
-        if changes.any(|change| voters.has_quorum(|id| change.responded.contains(&id))) {
+            self.changes.iter().filter(|change| change.node == own.node && change.voters == *new.voters());
+        if changes.any(is_ready) {
             return Ok(());
         }
-        Err(format!("{node} proposes {voters:?}, of which no quorum has responded"))
+        Err(format!("{own:?} proposes {new:?}, of which too few have responded"))
     }
 }

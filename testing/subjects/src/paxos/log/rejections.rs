@@ -3,7 +3,7 @@
 use litemap::LiteMap;
 use quorate_machine::{Effect, Input, InputOf, NodeId, Tag, Time};
 use quorate_paxos::log::{
-    Body, Command, Config, Entries, Entry, Event, Index, Log, Message, Payload, Refusal, Role,
+    Body, Command, Config, Entries, Entry, Event, Index, Log, Members, Message, Payload, Refusal, Role,
 };
 use quorate_paxos::synod::Ballot;
 use quorate_sim::{Invariant, Node, Step, StepKind, View};
@@ -101,7 +101,7 @@ impl Invariant<Cluster> for RejectionsAreDue {
             let is_due = match refusal {
                 Refusal::Busy if step.kind == StepKind::Submit(tag) => load.is_full(log, open.bytes),
                 Refusal::Busy => is_rejected_by_leader || load.lacks_bytes(log, open.bytes),
-                Refusal::NoLeader | Refusal::Unconfirmed | Refusal::NotReady => {
+                Refusal::NoLeader | Refusal::Unconfirmed | Refusal::NotReady | Refusal::Waiting(_) => {
                     open.since + load.config.outcome_timeout <= now
                 }
                 Refusal::NotAMember => !log.voters().contains(step.node),
@@ -196,7 +196,9 @@ fn bytes_of(command: &Command) -> usize {
     match command {
         Command::Propose(data) => size(Payload::Data(data.clone())),
         Command::ProposeAll(all) => all.iter().map(|data| size(Payload::Data(data.clone()))).sum(),
-        Command::ChangeVoters(voters) => size(Payload::Voters(voters.clone().into())),
+        Command::ChangeVoters(voters) => {
+            size(Payload::Voters(Members::without_wal_ids(voters.clone()).into()))
+        }
         _ => 0,
     }
 }

@@ -16,8 +16,8 @@ const GOLDEN: &str = "tests/golden/log.hex";
 const LOG_FACTOR: usize = 3;
 const MIXES_ID_INTO_SEED: bool = false;
 const BAD_SETTINGS: &[fn(&mut Config)] = &[|config| {
-    let others = [config.id.0 + 1, config.id.0 + 2].map(quorate_machine::NodeId);
-    config.voters = quorate_quorum::Voters::majority(others).expect("distinct ids");
+    let other = quorate_machine::NodeId(config.id.0 + 1);
+    config.voters = quorate_quorum::Voters::joint([config.id], [other]).expect("distinct ids");
 }];
 
 /// Ballots are ordered by node, so nodes cannot be renamed.

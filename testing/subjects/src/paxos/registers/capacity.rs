@@ -100,7 +100,8 @@ impl Load {
 
     /// A command is rejected immediately if it is too large or has no slot, and for no other reason.
     fn on_submit(&mut self, tag: Tag, command: &Command, step: &Step<'_, Cluster>) -> Result<(), String> {
-        let key_bytes = command.key().len();
+        let Some(key) = command.key() else { return Ok(()) };
+        let key_bytes = key.len();
         let value_bytes =
             if let Command::Swap { value: Some(value), .. } = command { value.len() } else { 0 };
         let due = if key_bytes > self.config.key_bytes_max {
@@ -142,7 +143,7 @@ impl Load {
         let creates = matches!(command, Command::Swap { key, version: 0, .. } if !self.written.contains(key));
         let is_due = match refusal {
             Refusal::Full => creates && self.is_full(),
-            Refusal::NoQuorum => since + self.config.outcome_timeout <= self.now,
+            Refusal::NoQuorum | Refusal::Waiting(_) => since + self.config.outcome_timeout <= self.now,
             _ => false,
         };
         if is_due {

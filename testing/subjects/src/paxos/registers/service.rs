@@ -5,7 +5,10 @@ use std::collections::VecDeque;
 
 use litemap::LiteMap;
 use quorate_machine::{Effect, Input, InputOf, Machine as _, NodeId, Outbox, OutboxOf, Tag, Time};
-use quorate_paxos::registers::{Command, Event, Refusal, Registers};
+use quorate_paxos::{
+    identity::Stage,
+    registers::{Command, Event, Refusal, Registers},
+};
 use quorate_sim::{Invariant, Node, Objection, Subject as _, View};
 
 use super::{Clients, Cluster, name};
@@ -27,7 +30,8 @@ impl Invariant<Cluster> for NodesServeAgain {
             let status = registers.status();
             // A node without a slot for the register counts as down. A copy would never get the outstanding tickets.
             let has_slot = registers.acceptor(&key).is_some() || status.registers < 2 * config.registers_max;
-            if has_slot && status.unsynced == 0 && status.outstanding == 0 {
+            let is_member = registers.identity().stage == Stage::Admitted;
+            if is_member && has_slot && status.unsynced == 0 && status.outstanding == 0 {
                 copies.nodes.insert(
                     id,
                     NodeCopy { registers: registers.clone(), out: Outbox::new(), now: Time::ZERO },

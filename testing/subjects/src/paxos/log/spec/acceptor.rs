@@ -21,7 +21,7 @@ impl NodeStep<'_> {
         rule(self.is_voter(), "only voters promise")?;
 
         let is_requested = self.input == StepKind::Receive(ballot.node)
-            && self.campaigns.get(&ballot).is_some_and(|campaign| campaign.epoch == self.node.epoch);
+            && self.campaigns.contains_key(&self.in_epoch(ballot));
         rule(ballot.node == self.id || is_requested, "a promise goes to a candidate of the same epoch")?;
 
         let storage = &mut self.node.storage;
@@ -47,7 +47,8 @@ impl NodeStep<'_> {
 
         let log = if last <= self.durable() { self.entry(last) } else { None };
         let report = Report { vote, log: log.ok_or("a promise reports only durable entries")? };
-        if let Some(campaign) = self.campaigns.get_mut(&state.promised) {
+        let promised = self.in_epoch(state.promised);
+        if let Some(campaign) = self.campaigns.get_mut(&promised) {
             campaign.sent.push((self.id, report));
         }
         Ok(())

@@ -10,19 +10,18 @@ use std::collections::BTreeMap;
 use litemap::LiteMap;
 use quorate_machine::NodeId;
 use quorate_paxos::{
-    log::{Entries, Index, LogId},
+    log::{Entries, Index, LogId, Members},
     synod::Ballot,
 };
-use quorate_quorum::Voters;
 
 pub(super) struct History {
     /// The voters of the first epoch.
-    initial: Voters,
+    pub(super) initial: Members,
     pub(super) branches: BTreeMap<Ballot, Branch>,
     /// The longest log that a leader has committed.
     pub(super) chosen: LogId,
     /// The voters of each later epoch, according to the membership changes in the chosen log.
-    pub(super) epochs: BTreeMap<Index, Voters>,
+    pub(super) epochs: BTreeMap<Index, Members>,
 }
 
 /// What the leader of one ballot has proposed, and the votes for it.
@@ -35,7 +34,7 @@ pub(super) struct Branch {
     /// The adopted log, followed by the leader's own entries.
     pub(super) log: LogId,
     /// The voters that the leader's last own entry sets, if that is a membership change.
-    pub(super) change: Option<Voters>,
+    pub(super) change: Option<Members>,
     /// The prefix of `log` that this leader has committed.
     pub(super) committed: LogId,
     /// The index that each node has acknowledged, as far as the leader has received that.
@@ -43,7 +42,7 @@ pub(super) struct Branch {
 }
 
 impl History {
-    pub(super) fn new(initial: Voters) -> Self {
+    pub(super) fn new(initial: Members) -> Self {
         Self { initial, branches: BTreeMap::new(), chosen: LogId::ZERO, epochs: BTreeMap::new() }
     }
 
@@ -78,7 +77,7 @@ impl History {
     }
 
     /// The voters that the last entry of `log` sets, if it is a membership change.
-    pub(super) fn change(&self, log: LogId) -> Option<&Voters> {
+    pub(super) fn change(&self, log: LogId) -> Option<&Members> {
         let branch = self.branches.get(&log.ballot)?;
         // A leader proposes nothing after a membership change, so only the end of a branch can be one.
         if branch.log == log { branch.change.as_ref() } else { None }
@@ -89,7 +88,7 @@ impl History {
         self.epochs.range(..=index).next_back().map_or(Index::ZERO, |(since, _)| *since)
     }
 
-    pub(super) fn voters(&self, epoch: Index) -> &Voters {
+    pub(super) fn voters(&self, epoch: Index) -> &Members {
         self.epochs.get(&epoch).unwrap_or(&self.initial)
     }
 }

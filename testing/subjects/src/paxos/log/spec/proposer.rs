@@ -15,8 +15,7 @@ use super::{
 
 /// Phase 1 of one ballot.
 pub(super) struct Campaign {
-    /// The candidate's epoch and incarnation when it began the ballot.
-    pub(super) epoch: Index,
+    /// The candidate's incarnation when it began the ballot.
     incarnation: u64,
     /// The promises that were sent, each with its sender.
     pub(super) sent: Vec<(NodeId, Report)>,
@@ -44,9 +43,8 @@ impl NodeStep<'_> {
     pub(super) fn begin_ballot(&mut self, ballot: Ballot) {
         let state = self.state();
         let received = vec![(self.id, Report { vote: state.vote, log: state.log })];
-        let epoch = self.node.epoch;
         let incarnation = state.incarnation;
-        self.campaigns.insert(ballot, Campaign { epoch, incarnation, sent: Vec::new(), received });
+        self.campaigns.insert(self.in_epoch(ballot), Campaign { incarnation, sent: Vec::new(), received });
     }
 
     /// The ballot that this instance has begun in its epoch, once its own promise is durable.
@@ -56,8 +54,8 @@ impl NodeStep<'_> {
         if !is_own {
             return None;
         }
-        let campaign = self.campaigns.get(&state.promised)?;
-        let is_current = campaign.epoch == self.node.epoch && campaign.incarnation == state.incarnation;
+        let campaign = self.campaigns.get(&self.in_epoch(state.promised))?;
+        let is_current = campaign.incarnation == state.incarnation;
         is_current.then_some(campaign)
     }
 
@@ -67,7 +65,8 @@ impl NodeStep<'_> {
     }
 
     pub(super) fn receive_promise(&mut self, from: NodeId, vote: Vote, last: Index) {
-        let Some(campaign) = self.campaigns.get_mut(&self.node.storage.state.promised) else { return };
+        let promised = self.in_epoch(self.state().promised);
+        let Some(campaign) = self.campaigns.get_mut(&promised) else { return };
         let promise =
             campaign.sent.iter().find(|(node, report)| *node == from && report.rank() == (vote, last));
         campaign.received.extend(promise);
@@ -148,6 +147,9 @@ impl NodeStep<'_> {
 
             let has_ended = log.index > self.node.epoch && self.history.change(log).is_some();
             rule(!has_ended, "a membership change is the last entry of its epoch")?;
+            if let Payload::Voters(voters) = &entry.payload {
+                self.name_wals(voters)?;
+            }
             self.history.branches.entry(ballot).and_modify(|branch| {
                 branch.log = id;
                 if let Payload::Voters(voters) = &entry.payload {

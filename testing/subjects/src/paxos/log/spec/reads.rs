@@ -6,12 +6,12 @@ use std::collections::BTreeMap;
 
 use litemap::LiteMap;
 use quorate_machine::{NodeId, Tag};
-use quorate_paxos::{log::Index, synod::Ballot};
+use quorate_paxos::{identity::Peer, log::Index, synod::Ballot};
 
 use super::{Checked, NodeStep, rule};
 
 #[derive(Default)]
-pub(super) struct Reads(LiteMap<NodeId, Reader>);
+pub(super) struct Reads(LiteMap<Peer, Reader>);
 
 /// The reads of one node.
 #[derive(Default)]
@@ -53,7 +53,7 @@ pub(super) struct Answer {
 
 impl NodeStep<'_> {
     fn reader(&mut self) -> &mut Reader {
-        self.reads.0.entry(self.id).or_default()
+        self.reads.0.entry(self.identity.own).or_default()
     }
 
     pub(super) fn forget_reads(&mut self) {
@@ -106,7 +106,8 @@ impl NodeStep<'_> {
             *self.reader().open.get(&tag).ok_or("a read is served once")?;
         rule(self.is_voter(), "only voters serve reads")?;
 
-        let queries = self.reads.0.get(&self.id).into_iter().flat_map(|reader| reader.queries.values());
+        let queries =
+            self.reads.0.get(&self.identity.own).into_iter().flat_map(|reader| reader.queries.values());
         let mut usable = queries.filter(|query| query.began >= submitted && query.epoch == self.node.epoch);
         let is_covered = |query: &Query| {
             self.voters().has_quorum(|id| {

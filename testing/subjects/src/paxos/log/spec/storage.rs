@@ -100,12 +100,17 @@ impl NodeStep<'_> {
 
         let is_recorded =
             self.disk() == state || self.node.storage.pending.iter().any(|record| record.after == state);
-        rule(is_recorded, "a node recovers its durable records, and a prefix of the others")?;
+        let is_first_start = self.node.stage.is_none();
+        rule(
+            is_first_start || is_recorded,
+            "a node recovers its durable records, and a prefix of the others",
+        )?;
 
         let pending = VecDeque::new();
         let promised_log = state.log.index;
         let recovered = self.committed;
         *self.node = Node {
+            stage: Some((self.identity.stage, self.identity.cluster)),
             storage: Storage { state, disk: state, pending, promised_log, recovered },
             epoch: self.history.epoch_after(self.committed),
             committed: state.committed,
