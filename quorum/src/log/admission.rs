@@ -91,7 +91,7 @@ pub struct Admission {
     /// The latest report of each peer, sorted by node.
     heard: Vec<Heard>,
     interval: Duration,
-    /// When to send the next requests, unless the WAL is admitted.
+    /// When to send the next requests. An admitted WAL sends them only in response to misaddressed messages.
     request_at: Time,
 }
 
@@ -212,7 +212,7 @@ impl Admission {
     /// # Errors
     /// If there is a cluster, or this node is no initial member.
     pub fn request_new_cluster(&mut self, now: Time) -> Result<(), NoNewCluster> {
-        if self.is_admitted() || self.reports(now).any(|(_, hello)| hello.stage == Stage::Admitted) {
+        if self.is_admitted() || self.members(now).next().is_some() {
             return Err(NoNewCluster::Exists);
         }
         if !self.list.contains(&self.identity.own.node) {
@@ -289,8 +289,7 @@ impl Admission {
     /// Rule 3: whether the pledges of all initial members are durable.
     fn is_founded(&self, now: Time) -> bool {
         let cluster = self.identity.cluster;
-        let mut reports = self.reports(now);
-        let is_shown = reports.any(|(_, hello)| hello.stage == Stage::Admitted && hello.cluster == cluster);
+        let is_shown = self.members(now).any(|(_, hello)| hello.cluster == cluster);
         self.is_durable() && (is_shown || self.missing_pledge(now).is_none())
     }
 
@@ -314,6 +313,11 @@ impl Admission {
     fn reports(&self, now: Time) -> impl Iterator<Item = (NodeId, &Hello)> {
         let recent = self.heard.iter().filter(move |heard| now.since(heard.at) <= self.recent());
         recent.map(|heard| (heard.node, &heard.hello))
+    }
+
+    /// The reports of admitted WALs, of whichever cluster.
+    fn members(&self, now: Time) -> impl Iterator<Item = (NodeId, &Hello)> {
+        self.reports(now).filter(|(_, hello)| hello.stage == Stage::Admitted)
     }
 
     fn report_of(&self, now: Time, node: NodeId) -> Option<&Hello> {
@@ -387,9 +391,18 @@ impl Admission {
         }
         self.request_at = now + self.interval;
 
-        let members = self.reports(now).filter(|(_, hello)| hello.stage == Stage::Admitted);
-        let unlisted = members.map(|(node, _)| node).filter(|node| !self.list.contains(node));
+        let unlisted = self.members(now).map(|(node, _)| node).filter(|node| !self.list.contains(node));
         self.others().chain(unlisted).collect()
+    }
+
+    /// The request with which an admitted node answers a [misaddressed](Self::on_other) message, at most once per interval.
+    /// It shows the sender that this node runs with another WAL.
+    pub fn take_objection(&mut self, now: Time) -> Option<Hello> {
+        if !self.is_admitted() || now < self.request_at {
+            return None;
+        }
+        self.request_at = now + self.interval;
+        self.request()
     }
 
     /// Asks a peer for its identity. `None` while this node's own is not durable (rule 1).
@@ -424,19 +437,26 @@ impl Admission {
     /// What this node waits for, if it has no leader. An admitted one `has_lost_majority` if the voters without
     /// [another WAL](Self::has_other_wal) are no quorum.
     pub fn waiting(&self, now: Time, has_lost_majority: bool) -> Option<Waiting> {
-        let mut members = self.reports(now).filter(|(_, hello)| hello.stage == Stage::Admitted);
         match self.identity.stage {
             Stage::Empty | Stage::Requested => {
-                let standing = members.map(|(_, hello)| hello.standing).max();
+                let standing = self.members(now).map(|(_, hello)| hello.standing).max();
                 Some(standing.map_or_else(|| self.why_no_pledge(now), Standing::reason))
             }
             Stage::Pledged => Some(self.why_not_founded(now)),
-            Stage::Admitted => {
-                let stranger = members.find(|(_, hello)| hello.cluster != self.identity.cluster);
-                let other_cluster = stranger.map(|(node, _)| Waiting::OtherCluster { node });
-                other_cluster.or(has_lost_majority.then_some(Waiting::LostMajority))
-            }
+            Stage::Admitted => self.why_no_leader(now, has_lost_majority),
         }
+    }
+
+    fn why_no_leader(&self, now: Time, has_lost_majority: bool) -> Option<Waiting> {
+        if let Some((node, _)) = self.members(now).find(|(_, hello)| hello.cluster != self.identity.cluster) {
+            return Some(Waiting::OtherCluster { node });
+        }
+        if has_lost_majority {
+            return Some(Waiting::LostMajority);
+        }
+
+        let standing = self.members(now).map(|(_, hello)| hello.standing).max()?;
+        (standing != Standing::Unknown).then(|| standing.reason())
     }
 
     fn why_no_pledge(&self, now: Time) -> Waiting {

@@ -31,7 +31,7 @@ pub enum Waiting {
     },
     /// This node has an empty WAL, and a member must add it.
     Addition,
-    /// This node has an empty WAL, but its cluster knows its id with another one.
+    /// This node's WAL is empty or has been replaced, and its cluster knows its id with another one.
     Replacement,
     /// This node has fetched the Paxos log, which names another WAL for its id.
     OtherWal,
@@ -76,8 +76,8 @@ impl fmt::Display for Waiting {
                  check the path of the WAL",
             ),
             Self::Replacement => f.write_str(
-                "this node has an empty write-ahead log (WAL), but its cluster knows it with another one: correct the \
-                 path, or, if that WAL is lost, remove this node and add it again",
+                "the cluster knows this node with another write-ahead log (WAL): correct the path, or, if that WAL is \
+                 lost, remove this node and add it again",
             ),
             Self::OtherWal => f.write_str(
                 "the cluster knows this node with another write-ahead log (WAL): correct the path, or, if that WAL is \

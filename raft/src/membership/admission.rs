@@ -111,6 +111,7 @@ impl RaftNode {
 
         self.counters.strangers += 1;
         self.ignore(from, reason);
+        send_hello(from, self.admission.take_objection(now), out);
         false
     }
 

@@ -252,7 +252,8 @@ impl<S: Subject> World<'_, S> {
     pub(crate) fn heal(&mut self, core: NodeSet) -> Result<(), Verdict> {
         self.core = core;
         self.triggers.disarm();
-        self.network.heal(core);
+        // Messages for a node travel on the links of its id.
+        self.network.heal(core.iter().flat_map(|node| [node, self.subject.id_of(node, self.plan)]).collect());
         for index in 0..self.nodes.len() {
             let node = &mut self.nodes[index];
             let healed = core.contains(node.id);

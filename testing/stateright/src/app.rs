@@ -25,8 +25,16 @@ pub trait App: Value {
     /// How long a node stays down after it has lost its disk.
     const DOWNTIME: Duration = Duration::ZERO;
 
+    /// Whether the protocol claims to be safe only if the messages of a lost disk are gone too.
+    const FORBIDS_LATE_MESSAGES: bool = true;
+
     /// The size of the cluster, which is at most 8.
     fn nodes(&self) -> u64;
+
+    /// What the disk of a node holds at its first start.
+    fn first_image(&self, _id: NodeId) -> ImageOf<Self> {
+        Default::default()
+    }
 
     /// Starts a node from its disk. `nth` counts the node's starts from 0, and continues after a lost disk.
     fn start(&self, id: NodeId, nth: u64, image: ImageOf<Self>) -> Self::M;

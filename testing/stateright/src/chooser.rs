@@ -96,7 +96,7 @@ impl Walk {
                 shared.div_ceil(commands[*kind as usize])
             }
             Action::Duplicate(_) => 20 * rates.duplicates,
-            Action::LoseDisk(_) => 5 * rates.lost_disks,
+            Action::LoseDisk(_) | Action::ReturnDisk(_) => 5 * rates.lost_disks,
             Action::Tick => 50 * rates.ticks,
             Action::Heal => 1,
         }

@@ -1,6 +1,6 @@
 //! The operations on a cluster. Stateright's model of actors delivers the messages and restarts the nodes.
 
-use std::{fmt, sync::Arc, time::Duration};
+use std::{fmt, mem, sync::Arc, time::Duration};
 
 use quorate_machine::Tag;
 use stateright::{
@@ -94,14 +94,23 @@ impl<A: App> Cluster<A> {
         self.step(world, Step::<A>::Recover(id));
     }
 
-    /// Restarts a node with an empty disk. The messages that it has sent are lost too.
+    /// Restarts a node with an empty disk.
     pub(crate) fn lose_disk(&self, world: &mut World<A>, id: Id) {
         self.pause_all(world, A::DOWNTIME);
-        world.lose_messages(|from, _| from == id);
+        if A::FORBIDS_LATE_MESSAGES {
+            world.lose_messages(|from, _| from == id);
+        }
 
         let disk = world.actors.actor_storages[usize::from(id)].as_mut().expect("each step saves the disk");
-        disk.image = Arc::default();
+        disk.lost.push(mem::take(&mut disk.image));
         world.lost_disk = Some(id);
+        self.restart(world, id);
+    }
+
+    /// Restarts a node with the first disk that it has lost. Its present one takes that place.
+    pub(crate) fn return_disk(&self, world: &mut World<A>, id: Id) {
+        let disk = world.actors.actor_storages[usize::from(id)].as_mut().expect("each step saves the disk");
+        mem::swap(&mut disk.image, &mut disk.lost[0]);
         self.restart(world, id);
     }
 

@@ -30,6 +30,7 @@ pub enum Action<A: App> {
     Submit(Id, Kind, CommandOf<A>),
     Duplicate(Envelope<Hashed<MessageOf<A>>>),
     LoseDisk(Id),
+    ReturnDisk(Id),
     /// Advances all clocks to the next deadline.
     Tick,
     /// Ends a walk: the faults stop, the cluster must settle, and each node gets a read.
@@ -58,6 +59,11 @@ impl<A: App> Model for Cluster<A> {
             add_commands(world, id, actions);
             if world.left.lost_disks > 0 && A::may_lose_disk(node_id(id), &world.nodes()) {
                 actions.push(Action::LoseDisk(id));
+            }
+            if world.left.returned_disks > 0
+                && !world.actors.actor_states[usize::from(id)].disk.lost.is_empty()
+            {
+                actions.push(Action::ReturnDisk(id));
             }
         }
         if world.steps_left.is_some() {
@@ -153,6 +159,10 @@ impl<A: App> Cluster<A> {
             Action::LoseDisk(id) => {
                 world.left.lost_disks -= 1;
                 self.lose_disk(world, id);
+            }
+            Action::ReturnDisk(id) => {
+                world.left.returned_disks -= 1;
+                self.return_disk(world, id);
             }
             Action::Tick => {
                 world.left.timeouts -= 1;

@@ -1,6 +1,6 @@
 //! The driver of one state machine, as an actor of Stateright.
 
-use std::{borrow::Cow, time::Duration};
+use std::{borrow::Cow, sync::Arc, time::Duration};
 
 use quorate_machine::{Effect, Input, InputOf, Machine, NodeId, Tag, Ticket};
 use stateright::actor::{Actor, ActorModelAction, Id, Out, model_timeout};
@@ -49,7 +49,8 @@ impl<A: App> Actor for Node<A> {
     type Random = ();
 
     fn on_start(&self, id: Id, disk: &Option<Self::Storage>, out: &mut Out<Self>) -> Process<A> {
-        let mut disk = disk.clone().unwrap_or_default();
+        let first = || Disk { image: Arc::new(self.app.first_image(node_id(id))), ..Disk::default() };
+        let mut disk = disk.clone().unwrap_or_else(first);
         let machine = self.app.start(node_id(id), disk.starts, (*disk.image).clone());
         disk.starts += 1;
 

@@ -15,6 +15,8 @@ use crate::app::{App, EventOf, ImageOf, RecordOf};
 #[derive(Clone, Debug, Default, PartialEq, Hash)]
 pub(crate) struct Disk<I> {
     pub(crate) image: Arc<I>,
+    /// The disks that the node has lost, oldest first.
+    pub(crate) lost: Vec<Arc<I>>,
     pub(crate) starts: u64,
 }
 

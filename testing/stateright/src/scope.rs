@@ -13,16 +13,26 @@ pub struct Budget {
     pub timeouts: u8,
     /// Restarts, which lose the unsynced records.
     pub crashes: u8,
-    /// Restarts with an empty disk. Each also loses the node's messages in flight.
+    /// Restarts with an empty disk.
     pub lost_disks: u8,
+    /// Restarts that exchange a node's disk for the first one that it has lost, as if a path were corrected.
+    pub returned_disks: u8,
     /// Duplications of one message.
     pub duplicates: u8,
 }
 
 impl Budget {
     /// Allows only deliveries, syncs and replies.
-    pub const NONE: Self =
-        Self { writes: 0, reads: 0, chores: 0, timeouts: 0, crashes: 0, lost_disks: 0, duplicates: 0 };
+    pub const NONE: Self = Self {
+        writes: 0,
+        reads: 0,
+        chores: 0,
+        timeouts: 0,
+        crashes: 0,
+        lost_disks: 0,
+        returned_disks: 0,
+        duplicates: 0,
+    };
 }
 
 /// How disks and the network behave in a complete search. Messages are reordered in any scope. They are also lost,

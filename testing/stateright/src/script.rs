@@ -90,6 +90,11 @@ impl<'a, A: App> Script<'a, A> {
     pub fn lose_disk(&mut self, id: u64) {
         self.cluster.lose_disk(self.world, actor_id(NodeId(id)));
     }
+
+    /// Restarts a node with the first disk that it has lost. Its present one takes that place.
+    pub fn return_disk(&mut self, id: u64) {
+        self.cluster.return_disk(self.world, actor_id(NodeId(id)));
+    }
 }
 
 fn by_number(selects: &impl Fn(u64, u64) -> bool) -> impl Fn(Id, Id) -> bool {

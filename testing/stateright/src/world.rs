@@ -8,7 +8,11 @@ use std::{
 use quorate_machine::NodeId;
 use stateright::actor::{ActorModelState, Id, Network};
 
-use crate::{app::App, node::Node, scope::Budget};
+use crate::{
+    app::{App, ImageOf},
+    node::Node,
+    scope::Budget,
+};
 
 /// One state of the model.
 #[derive(Clone, Debug, PartialEq)]
@@ -30,6 +34,12 @@ impl<A: App> World<A> {
     /// The state machines, in the order of their ids.
     pub fn nodes(&self) -> Vec<&A::M> {
         self.actors.actor_states.iter().map(|process| &process.machine).collect()
+    }
+
+    /// The images on all disks, including the lost ones.
+    pub fn images(&self) -> impl Iterator<Item = &ImageOf<A>> {
+        let disks = self.actors.actor_states.iter().map(|process| &process.disk);
+        disks.flat_map(|disk| disk.lost.iter().chain([&disk.image])).map(|image| &**image)
     }
 
     /// The node that was the last to lose its disk.

@@ -17,6 +17,10 @@ pub(crate) enum Chore {
     ChangeMembers,
     /// An election, or a leadership transfer.
     Elect,
+    /// The request for a new cluster. With this chore, all disks begin empty.
+    NewCluster,
+    /// Node 0 removes the last node, or adds it.
+    Replace,
 }
 
 #[derive(Clone, Debug, PartialEq, Hash)]

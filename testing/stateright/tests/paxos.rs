@@ -30,7 +30,7 @@ impl OnPaxos {
                 vec![Command::Compact { upto: Index(upto), state }]
             }
             Chore::ChangeMembers => self.changes(),
-            Chore::Elect => Vec::new(),
+            Chore::Elect | Chore::NewCluster | Chore::Replace => Vec::new(),
         }
     }
 

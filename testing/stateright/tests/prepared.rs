@@ -4,7 +4,8 @@
 use quorate_machine::NodeId;
 use quorate_raft::node::{Change, Command, RaftNode, Role};
 use quorate_replication::{Seen, store::Copies::Majority};
-use quorate_stateright::{Budget, Kind, Scope, Script};
+use quorate_sim::depth;
+use quorate_stateright::{App as _, Budget, Kind, Scope, Script};
 
 use crate::{checks::search_from, logs::Chore, raft::OnRaft, store::Sessions};
 
@@ -90,31 +91,104 @@ pub(crate) fn raft_is_safe_after_figure_8() {
     search_from(figure_8, OnRaft::new(3, 3, &[Chore::Elect]), Scope::PLAIN, ELECTION);
 }
 
-/// Node 3 has replaced node 1, which has not noticed. Node 2 has lost its disk, and has its barrier but no entries.
-/// So nodes 1 and 2 are a majority of the only membership that they know.
-fn outdated_majority(script: &mut Script<'_, OnRaft>) {
-    lead_with_node_0(script);
-    let changes =
-        vec![Change::AddVoter { id: NodeId(3), address: "".into() }, Change::Remove { id: NodeId(1) }];
-    script.submit(0, Kind::Chore, Command::ChangeMembership(changes));
-    script.run_until(0, among(&[0, 2, 3]), |nodes| {
-        let has_all = nodes[3].status().committed == nodes[0].status().last.index;
-        has_all && !nodes[3].members().voters().ids().contains(&NodeId(1)) && !nodes[3].is_rejoining()
-    });
-
-    // A node has no term until it has its barrier.
-    script.lose_disk(2);
-    script.run_until(0, among(&[0, 2, 3]), |nodes| nodes[2].status().term == nodes[0].status().term);
+/// Node 2 has lost the disk with which it has acknowledged a write. Node 1 lacks that write, and the leader is down.
+fn forgotten_write(script: &mut Script<'_, OnRaft>) {
+    lose_an_acknowledged_write(script);
     script.stop(0);
-    script.stop(3);
-    script.lose(all);
     script.restart(1);
-    script.restart(2);
+}
+
+fn lose_an_acknowledged_write(script: &mut Script<'_, OnRaft>) {
+    lead_with_node_0(script);
+    script.submit(0, Kind::Write, Command::Propose(script.world().app.logs.next_value()));
+    script.deliver(among(&[0, 2]));
+    script.lose(all);
+    script.lose_disk(2);
 }
 
 #[test]
-pub(crate) fn raft_is_safe_while_a_rejoining_node_catches_up() {
-    search_from(outdated_majority, OnRaft::new(4, 3, &[Chore::Elect]), Scope::PLAIN, ELECTION);
+pub(crate) fn raft_is_safe_after_a_lost_disk() {
+    let budget = Budget { returned_disks: 1, ..ELECTION };
+    search_from(forgotten_write, OnRaft::new(3, 3, &[Chore::Elect]), Scope::PLAIN, budget);
+}
+
+/// Node 2 has lost its disk, and the others have the same log.
+fn before_the_removal(script: &mut Script<'_, OnRaft>) {
+    lose_an_acknowledged_write(script);
+    script.run_until(0, all, |nodes| nodes[1].status().committed == nodes[0].status().last.index);
+    script.deliver(all);
+}
+
+/// The earlier WAL of node 2 does not know that it has been removed.
+fn before_the_addition(script: &mut Script<'_, OnRaft>) {
+    before_the_removal(script);
+    script.submit(0, Kind::Chore, Command::ChangeMembership(vec![Change::Remove { id: NodeId(2) }]));
+    script
+        .run_until(0, all, |nodes| nodes[1].members().voters().len() == 2 && nodes[1].are_members_settled());
+    script.deliver(all);
+}
+
+/// Node 2 votes with its new WAL, and has committed a write with the leader, which is down. Node 1 has only the joint
+/// membership. With the earlier WAL of node 2, it would be a majority without that write.
+fn after_the_addition(script: &mut Script<'_, OnRaft>) {
+    before_the_addition(script);
+    let add = Change::AddVoter { id: NodeId(2), address: "".into() };
+    script.submit(0, Kind::Chore, Command::ChangeMembership(vec![add]));
+    script.run_until(0, all, |nodes| {
+        nodes[0].members().voters().len() == 3 && !nodes[0].members().are_changing()
+    });
+    script.submit(0, Kind::Write, Command::Propose(script.world().app.logs.next_value()));
+    script.deliver(among(&[0, 2]));
+    assert!(script.world().nodes()[1].members().voters().is_joint());
+
+    script.stop(0);
+    script.lose(all);
+    script.restart(1);
+}
+
+/// The earlier WAL returns at any step of the removal, of the addition, or of the next election.
+#[test]
+pub(crate) fn raft_is_safe_while_a_replaced_wal_returns() {
+    let change = Budget { chores: 1, returned_disks: 1, ..Budget::NONE };
+    search_from(before_the_removal, OnRaft::new(3, 3, &[Chore::Replace]), Scope::PLAIN, change);
+    search_from(before_the_addition, OnRaft::new(3, 3, &[Chore::Replace]), Scope::PLAIN, change);
+
+    let election = Budget { returned_disks: 2, ..ELECTION };
+    search_from(after_the_addition, OnRaft::new(3, 3, &[Chore::Elect]), Scope::PLAIN, election);
+}
+
+#[test]
+pub(crate) fn raft_is_safe_while_a_joining_node_changes_its_wal() {
+    let budget = Budget { chores: 1, lost_disks: 1, returned_disks: 1, writes: 1, ..Budget::NONE };
+    let report = search_from(|_| {}, OnRaft::new(2, 1, &[Chore::Replace]), Scope::PLAIN, budget);
+    assert!(!depth::is_full() || report.reached.contains(&"a lost WAL is replaced"));
+}
+
+/// All nodes have just started with empty disks, and their first messages are in flight.
+fn first_start(script: &mut Script<'_, OnRaft>) {
+    for id in 0..script.world().app.nodes() {
+        script.restart(id);
+    }
+}
+
+#[test]
+pub(crate) fn raft_creates_one_cluster() {
+    let founding = |nodes| OnRaft::new(nodes, nodes, &[Chore::NewCluster]);
+    let requests = Budget { chores: 2, ..Budget::NONE };
+    let reports = [
+        search_from(first_start, founding(2), Scope::SLOW_DISK, Budget { crashes: 1, ..requests }),
+        search_from(first_start, founding(2), Scope::DUPLICATES, Budget { lost_disks: 1, ..requests }),
+        search_from(
+            first_start,
+            founding(2),
+            Scope::PLAIN,
+            Budget { lost_disks: 1, returned_disks: 1, ..requests },
+        ),
+        search_from(|_| {}, founding(3), Scope::PLAIN, Budget { chores: 1, ..Budget::NONE }),
+    ];
+    assert!(
+        !depth::is_full() || reports.iter().all(|report| report.reached.contains(&"a cluster is created"))
+    );
 }
 
 /// Node 0 deletes a value while it reads the key. The others have ordered a new value before that deletion, and

@@ -3,7 +3,10 @@
 use std::collections::BTreeMap;
 
 use quorate_machine::{NodeId, Seed, Tag, Time};
-use quorate_raft::node::{Builder, Change, Command, Event, Image, Index, RaftNode, Role, Term};
+use quorate_raft::{
+    Builder, Change, ClusterId, Command, Event, Identity, Image, Index, Peer, RaftNode, Role, Stage, Term,
+    Waiting, WalId,
+};
 use quorate_stateright::{App, Cluster, Kind, World};
 use stateright::Property;
 
@@ -40,6 +43,12 @@ impl OnRaft {
             Chore::ChangeMembers => {
                 ids.flat_map(changes_of).map(|change| Command::ChangeMembership(vec![change])).collect()
             }
+            Chore::NewCluster => vec![Command::NewCluster],
+            Chore::Replace if id == NodeId(0) => {
+                let [add, _, remove] = changes_of(NodeId(self.nodes() - 1));
+                vec![Command::ChangeMembership(vec![remove]), Command::ChangeMembership(vec![add])]
+            }
+            Chore::Replace => Vec::new(),
             Chore::Elect => {
                 let mut commands = vec![Command::Campaign];
                 if self.leaders.values().any(|leader| *leader == id) {
@@ -64,24 +73,31 @@ fn changes_of(id: NodeId) -> [Change; 3] {
 impl App for OnRaft {
     type M = RaftNode;
 
+    const FORBIDS_LATE_MESSAGES: bool = false;
+
     fn nodes(&self) -> u64 {
         self.logs.nodes()
     }
 
-    fn start(&self, id: NodeId, nth: u64, image: Image) -> RaftNode {
-        let mut builder = Builder::new(id, (0..self.voters).map(|id| (NodeId(id), ""))).unwrap();
-
-        // As the guide says: at every start, except when the initial members bootstrap the cluster.
-        if nth > 0 || id.0 >= self.voters {
-            builder = builder.rejoin(nth);
+    fn first_image(&self, id: NodeId) -> Image {
+        if self.chores.contains(&Chore::NewCluster) || id.0 >= self.voters {
+            return Image::default();
         }
 
+        let peer = |node: NodeId| Peer { node, wal: WalId(1 + node.0) };
+        let initial = (0..self.voters).map(NodeId).map(peer).collect();
+        let identity = Identity { own: peer(id), stage: Stage::Admitted, cluster: ClusterId(1), initial };
+        Image { identity: Some(identity), ..Image::default() }
+    }
+
+    fn start(&self, id: NodeId, nth: u64, image: Image) -> RaftNode {
+        let builder = Builder::new(id, (0..self.voters).map(|id| (NodeId(id), ""))).unwrap();
         let builder = builder.configure(|config| {
             config.log_keep_entries = 0;
             // Figure 8 of the paper needs entries that are sent one by one.
             config.batch_entries_max = if self.chores.contains(&Chore::Compact) { 8 } else { 1 };
         });
-        builder.start(image, Seed::from_parts(1, 0), Time::ZERO).unwrap()
+        builder.start(image, Seed::from_parts(1, nth), Time::ZERO).unwrap()
     }
 
     fn commands(&self, id: NodeId, kind: Kind) -> Vec<Command> {
@@ -126,16 +142,28 @@ impl App for OnRaft {
 
     /// Any number of disks may be lost, but without a quorum of the others the cluster may stay down.
     fn is_settled(&self, nodes: &[&RaftNode]) -> bool {
-        let is_up = |id: NodeId| !nodes[slot(id)].is_rejoining();
-        if nodes.iter().any(|node| !node.members().voters().has_quorum(is_up)) {
+        let is_idle = nodes.iter().all(|node| node.status().outstanding == 0);
+        if nodes.iter().all(|node| node.identity().stage < Stage::Admitted) {
+            let is_founding =
+                |node: &&RaftNode| matches!(node.waiting(), Some(Waiting::InitialMember { .. }));
+            return is_idle && !nodes.iter().all(is_founding);
+        }
+
+        // Whether the membership of `node` names the WAL with which `id` runs.
+        let is_up =
+            |node: &RaftNode, id: NodeId| node.members().wal(id) == Some(nodes[slot(id)].identity().own.wal);
+        let has_quorum = |node: &&RaftNode| node.members().voters().has_quorum(|id| is_up(node, id));
+        let knows_members =
+            |node: &&RaftNode| node.members().target().iter().any(|id| node.members().wal(*id).is_some());
+        let mut informed = nodes.iter().copied().filter(knows_members).peekable();
+        if informed.peek().is_none() || !informed.all(|node| has_quorum(&node)) {
             return true;
         }
 
         let is_followed = |leader: &RaftNode| {
             let has_all = |id: NodeId| nodes[slot(id)].status().committed == leader.status().last.index;
-            leader.members().voters().ids().iter().all(|id| is_up(*id) && has_all(*id))
+            leader.members().voters().ids().iter().all(|id| !is_up(leader, *id) || has_all(*id))
         };
-        let is_idle = nodes.iter().all(|node| node.status().outstanding == 0);
         is_idle && nodes.iter().copied().filter(|node| node.role() == Role::Leader).any(is_followed)
     }
 
@@ -148,9 +176,43 @@ impl App for OnRaft {
             Property::sometimes("a read sees a write", |_, world: &State| world.app.logs.has_read_a_write),
             Property::sometimes("a second leader", |_, world: &State| world.app.leaders.len() > 1),
             Property::sometimes("a snapshot is restored", |_, world: &State| world.app.logs.has_restored),
-            Property::sometimes("a rejoin ends", |_, world: &State| {
-                world.with_lost_disk().is_some_and(|node| !node.is_rejoining())
+            Property::sometimes("a lost WAL is replaced", |_, world: &State| {
+                world.with_lost_disk().is_some_and(|node| {
+                    let Identity { own, initial, .. } = node.identity();
+                    let is_named = node.members().wal(own.node) == Some(own.wal);
+                    initial.is_empty() && is_named && node.members().voters().contains(own.node)
+                })
             }),
+            Property::sometimes("a cluster is created", |_, world: &State| {
+                world.nodes().iter().any(|node| node.identity().stage == Stage::Admitted)
+            }),
+            Property::always("one cluster", |_, world: &State| has_one_cluster(world)),
+            Property::always("all have pledged", |_, world: &State| have_all_pledged(world)),
         ]
     }
+}
+
+/// The identities of the running nodes, and those on all present and lost disks.
+fn identities(world: &World<OnRaft>) -> impl Iterator<Item = &Identity> {
+    let on_disks = world.images().filter_map(|image| image.identity.as_ref());
+    world.nodes().into_iter().map(RaftNode::identity).chain(on_disks)
+}
+
+/// Two clusters have no initial WAL in common.
+fn has_one_cluster(world: &World<OnRaft>) -> bool {
+    let admitted = || identities(world).filter(|identity| identity.stage == Stage::Admitted);
+    admitted().all(|one| {
+        let mut others = admitted().filter(|other| other.cluster != one.cluster);
+        others.all(|other| other.initial.iter().all(|member| !one.initial.contains(member)))
+    })
+}
+
+/// An initial member is admitted only once each of them has the same pledge on disk.
+fn have_all_pledged(world: &World<OnRaft>) -> bool {
+    let has_pledged = |member: &Peer, cluster| {
+        let mut on_disks = world.images().filter_map(|image| image.identity.as_ref());
+        on_disks.any(|it| it.own == *member && it.stage >= Stage::Pledged && it.cluster == cluster)
+    };
+    let mut admitted = identities(world).filter(|identity| identity.stage == Stage::Admitted);
+    admitted.all(|identity| identity.initial.iter().all(|member| has_pledged(member, identity.cluster)))
 }

@@ -6,15 +6,23 @@ use quorate_stateright::Budget;
 use crate::{
     checks::walk,
     commit::{Databases, Shape},
-    logs::Chore::{ChangeMembers, Compact, Elect},
+    logs::Chore::{ChangeMembers, Compact, Elect, NewCluster, Replace},
     paxos::OnPaxos,
     raft::OnRaft,
     registers::Swaps,
     store::Sessions,
 };
 
-const FAULTS: Budget =
-    Budget { writes: 6, reads: 5, chores: 8, timeouts: 100, crashes: 4, lost_disks: 0, duplicates: 10 };
+const FAULTS: Budget = Budget {
+    writes: 6,
+    reads: 5,
+    chores: 8,
+    timeouts: 100,
+    crashes: 4,
+    lost_disks: 0,
+    returned_disks: 0,
+    duplicates: 10,
+};
 const WITH_LOST_DISKS: Budget = Budget { lost_disks: 2, ..FAULTS };
 
 const NO_SNAPSHOT: &str = "a snapshot is restored";
@@ -23,9 +31,10 @@ const NO_SNAPSHOT: &str = "a snapshot is restored";
 const LARGE: u32 = 10;
 
 fn raft(scale: u32) {
-    walk(OnRaft::new(3, 3, &[Elect]), FAULTS, 400, 500 * scale, &[NO_SNAPSHOT, "a rejoin ends"]);
-    walk(OnRaft::new(3, 3, &[Elect]), WITH_LOST_DISKS, 400, 300 * scale, &[NO_SNAPSHOT]);
-    walk(OnRaft::new(4, 3, &[Elect, Compact, ChangeMembers]), WITH_LOST_DISKS, 500, 200 * scale, &[]);
+    let with_returns = Budget { returned_disks: 2, ..WITH_LOST_DISKS };
+    walk(OnRaft::new(3, 3, &[Elect]), FAULTS, 400, 400 * scale, &[NO_SNAPSHOT, "a lost WAL is replaced"]);
+    walk(OnRaft::new(3, 3, &[NewCluster, Replace]), with_returns, 500, 300 * scale, &[NO_SNAPSHOT]);
+    walk(OnRaft::new(4, 3, &[Elect, Compact, ChangeMembers]), with_returns, 500, 200 * scale, &[]);
 }
 
 fn paxos_log(scale: u32) {

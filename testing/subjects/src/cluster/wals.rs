@@ -295,7 +295,11 @@ impl Subject for Cluster {
         for log in &up {
             let own = log.identity().own;
             if !is_settled_member(leader, own) || log.status().delivered != leader.status().last.index {
-                return Err(format!("{own:?} has not returned: {:?}, {:?}", log.waiting(), leader.status()));
+                return Err(format!(
+                    "{own:?} has not returned: {:?}, {}",
+                    log.waiting(),
+                    super::describe(leader)
+                ));
             }
         }
         Ok(())
@@ -325,12 +329,11 @@ impl Subject for Cluster {
         if is_second_up && log.role() == Role::Leader && own.node == scene.id_of(scene.second_of(step.node)) {
             marks.hit("a second process runs beside a leader");
         }
-        if log.role() == Role::Leader
+        if log.identity().stage == Stage::Admitted
             && own.wal != WalId::ZERO
-            && scene.is_upgraded
-            && own.node.0 < scene.count
+            && scene.begins_upgraded(own.node)
         {
-            marks.hit("a replaced node leads a cluster of the last release");
+            marks.hit("a cluster of the last release replaces a WAL");
         }
         if step.kind == StepKind::Started && log.identity().stage == Stage::Pledged {
             marks.hit("a node restarts between its pledge and its admission");
@@ -346,7 +349,7 @@ const MARKS: &[&str] = &[
     "a majority is lost",
     "a node that has joined loses its WAL",
     "a second process runs beside a leader",
-    "a replaced node leads a cluster of the last release",
+    "a cluster of the last release replaces a WAL",
     "a node restarts between its pledge and its admission",
     "a replaced WAL returns",
     "a leader is elected between a removal and its addition",

@@ -6,8 +6,8 @@ mod common;
 use quorate_machine::{Effect, EffectOf, NodeId, Rng};
 use quorate_quorum::Voters;
 use quorate_raft::{
-    Body, Builder as Setup, Change, Command, Config, Event, Identity, IgnoreReason, Image, Index, Message,
-    Peer, RaftNode as Log, Role, Stage, Waiting, WalId,
+    Body, Builder as Setup, Change, Command, Config, Event, Identity, Image, Index, Message, Peer,
+    RaftNode as Log, Role, Stage, Waiting, WalId,
 };
 use quorate_sim::{Invariant, Marks, Plan};
 
@@ -115,8 +115,11 @@ fn mark(log: &Log, effects: &[EffectOf<Log>], count: u64, marks: &mut Marks) {
         }
     }
 
-    let lost = log.last_ignored().filter(|ignored| ignored.reason == IgnoreReason::FromOtherWal);
-    if lost.is_some_and(|lost| log.role() == Role::Leader && members.joining().any(|id| id == lost.peer)) {
+    if log.progress().any(|peer| peer.has_other_wal && members.joining().any(|id| id == peer.id)) {
         marks.hit("a change names a WAL that is lost meanwhile");
     }
+}
+
+fn describe(leader: &Log) -> String {
+    format!("{:?}, {:?}", leader.members(), leader.progress().collect::<Vec<_>>())
 }

@@ -52,7 +52,7 @@ pub(super) fn correct(rejected: &Command, reason: Refusal) -> Option<Command> {
             let position = changes.iter().position(|change| *change == Change::Remove { id: node })?;
             let mut changes = changes.clone();
             changes.remove(position);
-            Some(Command::ChangeMembership(changes))
+            (!changes.is_empty()).then_some(Command::ChangeMembership(changes))
         }
         (Command::TransferLeadership(_), Refusal::NotLeader { .. }) => Some(Command::Campaign),
         _ => None,
