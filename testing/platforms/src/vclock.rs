@@ -33,7 +33,7 @@ impl Application for Sender {
     type Machine = Broadcast;
 
     fn start(id: NodeId, image: Image<Self>, seed: Seed, now: Time) -> Broadcast {
-        Broadcast::recover(Config::new(id, 1, IDS.into()), image, seed, now).unwrap()
+        Broadcast::recover(Config::new(id, IDS.into()), image, seed, now).unwrap()
     }
 
     /// The node that is down is removed, so that the others drop messages, and it returns by a snapshot.

@@ -12,7 +12,6 @@ use super::Config;
 #[serde(remote = "Config", rename = "Config", deny_unknown_fields)]
 struct Fields {
     id: NodeId,
-    birth: u64,
     founders: Vec<NodeId>,
     #[serde(default)]
     contacts: Vec<NodeId>,
@@ -39,7 +38,7 @@ struct Fields {
 macro_rules! defaults {
     ($($field:ident: $type:ty),*) => {$(
         fn $field() -> $type {
-            Config::new(NodeId(0), 1, Vec::new()).$field
+            Config::new(NodeId(0), Vec::new()).$field
         }
     )*};
 }
@@ -53,10 +52,7 @@ impl Serialize for Config {
     }
 }
 
-/// Only `id`, `birth` and `founders` are required. Rejects unknown fields and invalid settings.
-///
-/// If the file outlives the node's disk, overwrite [`Config::birth`] after reading it: a node that has lost
-/// its disk needs a new one.
+/// Only `id` and `founders` are required. Rejects unknown fields and invalid settings.
 impl<'de> Deserialize<'de> for Config {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let config = Fields::deserialize(deserializer)?;

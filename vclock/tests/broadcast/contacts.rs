@@ -22,29 +22,29 @@ impl Group {
     fn new(founders: u64, contacts: &[u64]) -> Self {
         let mut group = Self { founders: (1..=founders).map(NodeId).collect(), ..Self::default() };
         for id in 1..=founders {
-            group.launch(id, 1, contacts);
+            group.launch(id, contacts);
         }
         group.run(2 * SECOND);
         group
     }
 
     /// Starts a node, and lets no time pass.
-    fn launch(&mut self, id: u64, birth: u64, contacts: &[u64]) {
+    fn launch(&mut self, id: u64, contacts: &[u64]) {
         let contacts = contacts.iter().copied().map(NodeId).collect();
-        let config = Config { contacts, ..Config::new(NodeId(id), birth, self.founders.clone()) };
+        let config = Config { contacts, ..Config::new(NodeId(id), self.founders.clone()) };
         self.lab.start(NodeId(id), config).expect("valid settings");
         self.texts.insert(id, Vec::new());
     }
 
     fn start(&mut self, id: u64, contacts: &[u64]) {
-        self.launch(id, 1, contacts);
+        self.launch(id, contacts);
         self.run(2 * SECOND);
     }
 
     /// Starts a node again with an empty disk, and lets no time pass.
     fn wipe(&mut self, id: u64, contacts: &[u64]) {
         self.lab.replace_disk(NodeId(id), Image::default());
-        self.launch(id, 2, contacts);
+        self.launch(id, contacts);
     }
 
     fn run(&mut self, duration: Duration) {
@@ -272,7 +272,7 @@ pub(crate) fn the_only_initial_member_keeps_its_messages_until_the_members_that_
 #[test]
 pub(crate) fn messages_that_were_kept_for_a_new_member_are_dropped_once_it_has_them() {
     let mut group = Group { founders: vec![NodeId(1)], ..Group::default() };
-    group.launch(1, 1, &[2]);
+    group.launch(1, &[2]);
     group.lab.submit(NodeId(1), Command::Broadcast("first".into()));
     group.run(SECOND / 20);
     let entries = group.lab.disk(NodeId(1)).expect("it has run").entries().cloned().map(Arc::new).collect();
@@ -301,7 +301,7 @@ pub(crate) fn a_later_admission_keeps_no_stable_message_in_the_store() {
 pub(crate) fn a_sole_member_drops_its_messages_once_no_contact_has_responded() {
     let mut group = Group::new(1, &[2]);
     group.say(1, "first");
-    group.launch(1, 1, &[2]);
+    group.launch(1, &[2]);
     group.run(SECOND / 20);
     group.compact(1);
     assert_eq!(group.node(1).status().store_entries, 0);
@@ -484,12 +484,12 @@ pub(crate) fn a_removed_node_cannot_evict_the_members_through_a_joining_node() {
         group.lab.take_events(); // as texts, they would be copied
         group.submit(1, Command::Remove(NodeId(3)));
 
-        group.launch(3, 1, &[1, 2, 4]);
+        group.launch(3, &[1, 2, 4]);
         group.submit(3, Command::Remove(NodeId(1)));
         group.submit(3, Command::Remove(NodeId(2)));
 
         group.submit(1, Command::Admit(NodeId(4)));
-        group.launch(4, 1, &[1, 2, 4]);
+        group.launch(4, &[1, 2, 4]);
         group.lab.run(20 * SECOND);
         for id in [1, 2, 4] {
             assert_eq!(group.node(id).status().members, [1, 2, 4].map(NodeId), "on node {id}");
@@ -505,7 +505,7 @@ fn a_member_catches_up_from_a_contact_that_a_removed_node_has_admitted() {
     let mut group = Group::new(3, &contacts);
     group.isolate(1);
     group.submit(1, Command::Remove(NodeId(3)));
-    group.launch(4, 1, &contacts);
+    group.launch(4, &contacts);
     group.submit(3, Command::Admit(NodeId(4)));
     group.retire(4, 2);
     group.lab.crash(NodeId(3));
@@ -522,7 +522,7 @@ pub(crate) fn a_contact_that_is_no_member_does_not_keep_messages_in_the_stores()
     for nodes in [3, 4] {
         let mut group = Group { founders: [1, 2, 3].map(NodeId).to_vec(), ..Group::default() };
         for id in 1..=nodes {
-            group.launch(id, 1, &[1, 2, 3, 4]);
+            group.launch(id, &[1, 2, 3, 4]);
         }
         group.lab.submit(NodeId(1), Command::Broadcast("hello".into()));
         group.run(SECOND / 4);

@@ -16,14 +16,14 @@ const SECOND: Duration = Duration::from_secs(1);
 const STORE: usize = 100_000;
 
 /// The store holds about 80 messages.
-fn config(id: NodeId, birth: u64) -> Config {
+fn config(id: NodeId) -> Config {
     Config {
         payload_bytes_max: 1_000,
         batch_bytes_max: 10_000,
         store_bytes_max: STORE,
         members_max: MEMBERS.len(),
         origins_max: 8,
-        ..Config::new(id, birth, MEMBERS.to_vec())
+        ..Config::new(id, MEMBERS.to_vec())
     }
 }
 
@@ -38,7 +38,7 @@ impl Group {
     fn new(change: impl Fn(&mut Config)) -> Self {
         let mut group = Self { lab: Lab::new(), emitted: BTreeMap::new() };
         for id in MEMBERS {
-            let mut config = config(id, 1);
+            let mut config = config(id);
             change(&mut config);
             group.start(id, config);
         }
@@ -141,7 +141,7 @@ pub(crate) fn full_stores_empty_when_members_meet() {
         group.work(20);
 
         for id in MEMBERS {
-            group.start(id, Config { store_bytes_max, repair_bytes_max, ..config(id, 1) });
+            group.start(id, Config { store_bytes_max, repair_bytes_max, ..config(id) });
         }
         group.assert_converges_after_healing(120);
     }
@@ -153,7 +153,7 @@ pub(crate) fn full_stores_empty_when_members_meet() {
 pub(crate) fn messages_without_their_causes_block_no_member() {
     let mut group = Group::new(|_| ());
     let lost = NodeId(4);
-    for birth in 2..6 {
+    for _ in 0..4 {
         // No peer receives its first message or learns of it.
         group.lab.lose(move |from, _, message| {
             from == lost
@@ -164,7 +164,7 @@ pub(crate) fn messages_without_their_causes_block_no_member() {
         });
         group.fill(lost);
         group.lab.replace_disk(lost, Image::default());
-        group.start(lost, config(lost, birth));
+        group.start(lost, config(lost));
         group.assert_converges_after_healing(20);
 
         for id in MEMBERS.into_iter().filter(|id| *id != lost) {
@@ -286,7 +286,7 @@ fn full_stores_drain_if_the_clocks_exceed_the_limit_of_origins() {
     let ids: Vec<_> = (1..=8).map(NodeId).collect();
     let mut lab = Lab::<Broadcast>::new();
     for id in &ids {
-        let mut config = Config::new(*id, 1, ids.clone());
+        let mut config = Config::new(*id, ids.clone());
         config.payload_bytes_max = 8;
         config.store_bytes_max = SMALLEST_STORE;
         config.members_max = ids.len();

@@ -322,7 +322,8 @@ impl Invariant<Group> for FollowsTheModel {
         let node = view.node(step.node).expect("it has taken a step");
         if step.kind == StepKind::Started {
             let config = Group.config(step.node, view.plan(), node.app());
-            self.models.insert(step.node, Model::new(config, node.image(), &self.history));
+            let birth = node.machine().expect("it has started").birth_of(step.node);
+            self.models.insert(step.node, Model::new(config, birth, node.image(), &self.history));
             return Ok(());
         }
 

@@ -38,6 +38,8 @@ struct Search {
     out: OutboxOf<Broadcast>,
     disk: Image,
     unsynced: Vec<(Option<Ticket>, Record)>,
+    /// The wall-clock time of each start. It advances with each wipe.
+    birth: u64,
     /// An earlier state of the disk.
     backup: Image,
     /// The clocks of the events that the application has handled since its start, the latest last.
@@ -63,7 +65,7 @@ fn config(rng: &mut Rng) -> Config {
         window_max: pick(rng, &[1, 3, 100]),
         origins_max,
         members_max,
-        ..Config::new(NODE, 1, FOUNDERS.to_vec())
+        ..Config::new(NODE, FOUNDERS.to_vec())
     }
 }
 
@@ -80,12 +82,13 @@ impl Search {
                 .expect("it is valid"),
             out: OutboxOf::<Broadcast>::new(),
             disk: Image::default(),
+            birth: 1,
             unsynced: Vec::new(),
             backup: Image::default(),
             cuts: vec![VClock::new()],
             submitted: 0,
             peers: Peers::default(),
-            model: Model::new(config.clone(), &Image::default(), &history),
+            model: Model::new(config.clone(), 1, &Image::default(), &history),
             history,
             config,
             refusals: BTreeSet::new(),
@@ -154,14 +157,18 @@ impl Search {
         self.unsynced.clear();
         self.cuts = vec![VClock::new()];
         self.out = OutboxOf::<Broadcast>::new();
-        self.node =
-            Broadcast::recover(self.config.clone(), self.disk.clone(), Seed::from_parts(0, 0), self.now)
-                .expect("it is valid");
-        self.model = Model::new(self.config.clone(), &self.disk, &self.history);
+        self.node = Broadcast::recover(
+            self.config.clone(),
+            self.disk.clone(),
+            Seed::from_parts(0, self.birth),
+            self.now,
+        )
+        .expect("it is valid");
+        self.model = Model::new(self.config.clone(), self.birth, &self.disk, &self.history);
     }
 
     fn wipe(&mut self) {
-        self.config.birth += 1;
+        self.birth += 1;
         self.disk = Image::default();
         self.backup = Image::default();
         self.restart();
@@ -171,7 +178,7 @@ impl Search {
         let count = self.some_records();
         self.write(count);
         match self.rng.below(4) {
-            0 if self.config.birth < BIRTHS_MAX => self.wipe(),
+            0 if self.birth < BIRTHS_MAX => self.wipe(),
             1 => {
                 self.disk = self.backup.clone();
                 self.restart();

@@ -30,7 +30,7 @@ impl Workload for Causal {
     type Node = Broadcast;
 
     fn start(&mut self, lab: &mut Lab<Broadcast>, id: NodeId) {
-        lab.start(id, Config::new(id, 1, IDS.into())).expect("valid settings");
+        lab.start(id, Config::new(id, IDS.into())).expect("valid settings");
     }
 
     fn write(&mut self, lab: &mut Lab<Broadcast>, id: NodeId, _: usize, payload: Bytes) -> Option<Tag> {

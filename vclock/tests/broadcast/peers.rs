@@ -109,7 +109,7 @@ impl Peers {
         let mut image = Image::default();
         Broadcast::absorb(&mut image, Record::Entries(entries)).expect("the record is valid");
 
-        let config = Config::new(PEERS[0], 1, FOUNDERS.to_vec());
+        let config = Config::new(PEERS[0], FOUNDERS.to_vec());
         Broadcast::recover(config, image, Seed::from_parts(0, 0), Time::ZERO).expect("the image is valid")
     }
 }

@@ -3,13 +3,13 @@
 use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
-use quorate_machine::{Durable, Effect, Input, Machine, NodeId, OutboxOf, Seed, Tag, Time};
+use quorate_machine::{Durable, Effect, Input, Lab, Machine, NodeId, OutboxOf, Seed, Tag, Time};
 use quorate_sim::harness;
 use quorate_vclock::{
     Dot, DotRange, VClock,
     broadcast::{
-        Broadcast, Command, Config, ConfigError, Content, Entry, Event, Image, Message, Origin, Record,
-        RecordError, RecoverError, Refusal, Snapshot, Want,
+        Broadcast, Command, Config, Content, Entry, Event, Image, Message, Origin, Record, RecordError,
+        RecoverError, Refusal, Snapshot, Want,
     },
 };
 
@@ -25,7 +25,7 @@ pub(crate) fn dot(node: NodeId, counter: u64) -> Dot<Origin> {
 }
 
 fn config() -> Config {
-    Config::new(ONE, 1, vec![ONE, TWO])
+    Config::new(ONE, vec![ONE, TWO])
 }
 
 /// A node with its outbox and its disk.
@@ -48,8 +48,12 @@ impl Rig {
     }
 
     fn recovered(config: Config, image: Image) -> Self {
-        let node =
-            Broadcast::recover(config, image.clone(), Seed::from_parts(0, 0), Time::ZERO).expect("usable");
+        Self::recovered_at(1, config, image)
+    }
+
+    fn recovered_at(unix_nanos: u64, config: Config, image: Image) -> Self {
+        let node = Broadcast::recover(config, image.clone(), Seed::from_parts(0, unix_nanos), Time::ZERO)
+            .expect("usable");
         let mut rig = Self {
             node,
             now: Time::ZERO,
@@ -238,7 +242,7 @@ fn stable_compacted_messages_are_dropped_and_served_as_a_snapshot() {
     assert!(matches!(&rig.sent[..], [Message::Snapshot { snapshot, .. }] if snapshot.cut == cut.into()));
 
     // It continues counting where it was.
-    let mut again = Rig::recovered(Config::new(ONE, 99, vec![ONE, TWO]), rig.image);
+    let mut again = Rig::recovered_at(99, config(), rig.image);
     let events = again.submit(say("two"));
     assert_eq!(events[0], Event::Done { tag: Tag(7), dot: dot(ONE, 2) });
 }
@@ -398,12 +402,8 @@ fn foreign_and_contradictory_journals_are_rejected() {
     let pruned = Record::Pruned(VClock::from([(origin(ONE), 1)]));
     let rejected = Broadcast::absorb(&mut image, pruned);
     assert_eq!(rejected, Err(RecoverError::Record(RecordError::PrunedTooMuch)));
-    let recovered =
-        Broadcast::recover(Config::new(ONE, 1, vec![]), image, Seed::from_parts(0, 0), Time::ZERO);
+    let recovered = Broadcast::recover(Config::new(ONE, vec![]), image, Seed::from_parts(0, 0), Time::ZERO);
     assert_eq!(recovered.err(), Some(RecoverError::Foreign { found: TWO, expected: ONE }));
-    let unborn =
-        Broadcast::recover(Config::new(ONE, 0, vec![]), Image::default(), Seed::from_parts(0, 0), Time::ZERO);
-    assert_eq!(unborn.err(), Some(RecoverError::Config(ConfigError::Unborn)));
 }
 
 /// Receives the digest twice. Only the first must change the node's state.
@@ -491,4 +491,23 @@ pub(crate) fn a_snapshot_from_before_the_first_wake_is_not_followed_by_its_own_m
 
     assert!(matches!(&events[1], Event::Restored { snapshot } if snapshot.cut == cut), "{events:?}");
     assert_eq!(texts(&events), [b"two"]);
+}
+
+#[test]
+pub(crate) fn a_broadcast_after_a_lost_disk_is_delivered() {
+    let start = |lab: &mut Lab<Broadcast>, id| lab.start(id, Config::new(id, vec![ONE, TWO])).expect("valid");
+    let mut lab = Lab::new();
+    start(&mut lab, ONE);
+    start(&mut lab, TWO);
+    lab.submit(ONE, say("before"));
+    lab.run(Duration::from_secs(1));
+
+    lab.replace_disk(ONE, Image::default());
+    start(&mut lab, ONE);
+    lab.submit(ONE, say("after"));
+    lab.run(Duration::from_secs(1));
+
+    let peer = lab.node(TWO).expect("it runs");
+    let births: Vec<u64> = peer.delivered().iter().map(|dot| dot.actor.birth).collect();
+    assert_eq!(births, [1, peer.birth_of(ONE)], "it delivers one message of each incarnation");
 }

@@ -101,12 +101,11 @@ impl Scripted for Group {
 
     fn bad_configs(&self, id: NodeId) -> Vec<Config> {
         let with = |change: fn(&mut Config)| {
-            let mut bad = Config::new(id, 1, vec![id]);
+            let mut bad = Config::new(id, vec![id]);
             change(&mut bad);
             bad
         };
         vec![
-            with(|config| config.birth = 0),
             with(|config| config.digest_interval = Duration::ZERO),
             with(|config| config.window_max = 0),
             with(|config| config.members_max = 0),
@@ -126,7 +125,7 @@ impl Scripted for Group {
             window_max: near(g, 3),
             members_max: usize::try_from(near(g, 5)).unwrap_or(5),
             origins_max: usize::try_from(near(g, 8)).unwrap_or(8),
-            ..Config::new(id, near(g, 1), founders)
+            ..Config::new(id, founders)
         })
     }
 

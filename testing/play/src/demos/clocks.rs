@@ -37,8 +37,7 @@ impl Demo for ClocksDemo {
     const REQUESTS: &'static [&'static str] = &["post"];
 
     fn config(id: NodeId, nodes: &[NodeId]) -> Option<Config> {
-        let incarnation = 1;
-        Some(Config::new(id, incarnation, nodes.to_vec()))
+        Some(Config::new(id, nodes.to_vec()))
     }
 
     fn on_request(&mut self, _: &str, context: &mut Context<'_, Broadcast>) {

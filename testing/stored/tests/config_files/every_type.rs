@@ -146,7 +146,7 @@ fn replication() {
 
 #[test]
 fn clocks() {
-    let config = json!({ "id": 1, "birth": 1, "founders": [1, 2], "digest_interval": millis(700) });
+    let config = json!({ "id": 1, "founders": [1, 2], "digest_interval": millis(700) });
     check_table::<quorate_vclock::broadcast::Config>(&config);
     check_table::<quorate_vclock::wire::Limits>(&json!({ "entries_max": 9 }));
     check_table::<quorate_vclock::itc::Limits>(&json!({ "depth_max": 9 }));

@@ -12,8 +12,7 @@ impl Workload for Cluster {
     type Machine = Broadcast;
 
     fn start(&mut self, lab: &mut Lab<Self::Machine>, id: NodeId, trial: &mut Trial) -> Started {
-        let birth = trial.get("birth").unwrap_or(7);
-        let mut config = Config::new(id, birth, NODES.into());
+        let mut config = Config::new(id, NODES.into());
         trial.vary("digest_interval", &mut config.digest_interval);
         trial.vary("payload_bytes_max", &mut config.payload_bytes_max);
         trial.vary("batch_bytes_max", &mut config.batch_bytes_max);

@@ -49,9 +49,9 @@ struct Reported {
 }
 
 impl Model {
-    /// The model of a process that starts from this disk.
-    pub(crate) fn new(config: Config, disk: &Image, history: &History) -> Self {
-        let origin = disk.origin().unwrap_or(Origin { node: config.id, birth: config.birth });
+    /// The model of a process that starts from this disk. It takes `birth` if the disk is empty.
+    pub(crate) fn new(config: Config, birth: u64, disk: &Image, history: &History) -> Self {
+        let origin = disk.origin().unwrap_or(Origin { node: config.id, birth });
         let store = Store::new(disk);
         let own = disk.entries().filter(|entry| entry.dot.actor == origin);
         let used = own.map(|entry| entry.dot.counter.get()).fold(store.cut.get(&origin), u64::max);

@@ -47,7 +47,7 @@ fn gap(meter: &mut Meter<'_>, watched: usize) {
 
 fn start() -> Net<Broadcast> {
     let start = |id| {
-        let config = Config::new(id, 1, (0..3).map(NodeId).collect());
+        let config = Config::new(id, (0..3).map(NodeId).collect());
         Broadcast::recover(config, Image::default(), seed(id), Time::ZERO).expect("a new node")
     };
     Net::new(3, start, |_, node, event| {
