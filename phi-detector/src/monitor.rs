@@ -81,9 +81,8 @@
 //! # Limits
 //!
 //! - The list of watched peers is not persisted, so submit it again after a restart.
-//! - A node that has lost its disk starts at generation 1 again, so its stamps repeat, even if it had never
-//!   restarted. Its peers suspect it until they [forget](Command::Forget) and watch it again. [`Monitor::new`]
-//!   with the time avoids that.
+//! - A node without a disk, or with an empty one, takes its generation from the wall clock. If that has gone back
+//!   since its previous start, its peers suspect it until they [forget](Command::Forget) and watch it again.
 //! - Levels are reported only when the driver wakes the monitor, so it must do so at each deadline. A level
 //!   that is due but not yet reported is dropped if a heartbeat of that peer arrives first.
 //! - A clock that jumps forward by more than `stall` looks like a pause. One that jumps back delays all

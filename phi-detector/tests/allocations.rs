@@ -4,7 +4,7 @@
 
 use std::{alloc::System, process::ExitCode, time::Duration};
 
-use quorate_machine::{Effect, Input, Machine, NodeId, OutboxOf, Rng, Tag, Time};
+use quorate_machine::{Effect, Input, Machine, NodeId, OutboxOf, Rng, Seed, Tag, Time};
 use quorate_phi_detector::{
     Detector, Stamp, Threshold,
     memory::Window,
@@ -67,7 +67,7 @@ fn a_detector_reserves_nothing() {
 
 fn the_first_heartbeat_to_a_peer_reserves_nothing() {
     let config = Config::new(NodeId(0), model(), thresholds());
-    let mut monitor = Monitor::new(config, 1, Time::ZERO).expect("usable");
+    let mut monitor = Monitor::new(config, Seed::from_parts(0, 1), Time::ZERO).expect("usable");
     let mut out = OutboxOf::<Monitor<Normal<Window>>>::new();
     submit(&mut monitor, &mut out, Time::ZERO, Command::Watch { peer: NodeId(1), duty: Duty::Both });
 
@@ -81,7 +81,7 @@ fn the_first_heartbeat_to_a_peer_reserves_nothing() {
 fn a_monitor_reserves_nothing(reserved: usize) -> u64 {
     let config = Config { peers_reserved: reserved, ..Config::new(NodeId(0), model(), thresholds()) };
     let region = Region::new(ALLOCATOR);
-    let mut monitor = Monitor::new(config, 1, Time::ZERO).expect("usable");
+    let mut monitor = Monitor::new(config, Seed::from_parts(0, 1), Time::ZERO).expect("usable");
     if let Some(each) = region.change().bytes_allocated.checked_div(reserved) {
         println!("{each} bytes for each peer, 256 of them its ring");
         assert!(each < 256 + 200);

@@ -4,7 +4,7 @@
 use core::time::Duration;
 
 use quorate_phi_detector::{
-    Detector, Lab, NodeId, Threshold, Time,
+    Detector, Lab, NodeId, Seed, Threshold, Time,
     calibration::Calibration,
     memory::{Beyond, Decay, Window},
     model::{
@@ -173,7 +173,7 @@ fn levels(count: usize) -> Vec<Threshold> {
 fn monitor_starts(change: impl FnOnce(&mut Config<Normal>)) -> bool {
     let mut config = Config::for_interval(NodeId(1), Duration::from_secs(1)).unwrap();
     change(&mut config);
-    Monitor::new(config, 1, Time::ZERO).is_ok()
+    Monitor::new(config, Seed::from_parts(0, 1), Time::ZERO).is_ok()
 }
 
 fn learns(model: impl Into<AnyModel>, interval: Duration) -> bool {

@@ -14,7 +14,7 @@ use crate::{
 /// ```
 /// use core::time::Duration;
 /// use quorate_phi_detector::monitor::{Config, ConfigError, Monitor};
-/// use quorate_phi_detector::{NodeId, Threshold, Time, model::Timeout};
+/// use quorate_phi_detector::{NodeId, Seed, Threshold, Time, model::Timeout};
 ///
 /// // Heartbeats every 200 ms. A peer is suspected after a second of silence, and evicted after five.
 /// let ms = Duration::from_millis;
@@ -24,9 +24,9 @@ use crate::{
 ///     stall: Some(ms(300)),
 ///     ..Config::new(NodeId(1), Timeout::new(ms(1_000))?, levels)
 /// };
-/// assert!(Monitor::new(config.clone(), 1, Time::ZERO).is_ok());
+/// assert!(Monitor::new(config.clone(), Seed::random(), Time::ZERO).is_ok());
 /// let bad = Config { batch: 0, ..config };
-/// assert_eq!(Monitor::new(bad, 1, Time::ZERO).err(), Some(ConfigError::NothingAtOnce));
+/// assert_eq!(Monitor::new(bad, Seed::random(), Time::ZERO).err(), Some(ConfigError::NothingAtOnce));
 /// # Ok::<(), Box<dyn std::error::Error>>(())
 /// ```
 #[derive(Clone, Debug, PartialEq)]
@@ -126,11 +126,11 @@ impl Config<Normal> {
     /// ```
     /// use core::time::Duration;
     /// use quorate_phi_detector::monitor::{Config, Monitor};
-    /// use quorate_phi_detector::{NodeId, Threshold, Time};
+    /// use quorate_phi_detector::{NodeId, Seed, Threshold, Time};
     ///
     /// let mut config = Config::for_interval(NodeId(1), Duration::from_millis(100))?;
     /// config.levels = vec![Threshold::new(3.0)?, Threshold::new(8.0)?]; // optional
-    /// let monitor = Monitor::new(config, 1, Time::ZERO)?;
+    /// let monitor = Monitor::new(config, Seed::random(), Time::ZERO)?;
     /// assert_eq!(monitor.config().beat, Some(Duration::from_millis(100)));
     /// # Ok::<(), Box<dyn std::error::Error>>(())
     /// ```

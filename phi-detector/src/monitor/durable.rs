@@ -34,8 +34,13 @@ impl<M: Model> Durable for Monitor<M> {
         Ok(image.absorb(record)?)
     }
 
-    fn recover(config: Config<M>, image: Image, _seed: Seed, now: Time) -> Result<Self, RecoverError> {
-        let generation = image.generation.checked_add(1).ok_or(RecoverError::NoMoreLives)?;
+    fn recover(config: Config<M>, image: Image, seed: Seed, now: Time) -> Result<Self, RecoverError> {
+        let generation = if image.generation == 0 {
+            // After a lost disk, the wall-clock time is above the generation that the peers know.
+            seed.unix_nanos().max(1)
+        } else {
+            image.generation.checked_add(1).ok_or(RecoverError::NoMoreLives)?
+        };
         let storage = Storage::Disk { recorded: image.generation };
         Ok(Self::create(config, generation, storage, now)?)
     }

@@ -5,7 +5,7 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use quorate_machine::{Effect, Input, InputOf, Machine, NodeId, OutboxOf, Rng, Tag, Time};
+use quorate_machine::{Effect, Input, InputOf, Machine, NodeId, OutboxOf, Rng, Seed, Tag, Time};
 use quorate_phi_detector::{
     Stamp,
     model::AnyModel,
@@ -45,7 +45,7 @@ impl Search {
 
         let now = Time::from_nanos(rng.below(1 << 40));
         let watcher = Watcher::new(config.peers_max);
-        let monitor = Monitor::new(config, 1, now).unwrap();
+        let monitor = Monitor::new(config, Seed::from_parts(0, 1), now).unwrap();
         Self {
             seed,
             rng,

@@ -2,7 +2,7 @@
 
 use std::{collections::VecDeque, time::Duration};
 
-use quorate_machine::{Effect, NodeId, Rng, Stepper, Time};
+use quorate_machine::{Effect, NodeId, Rng, Seed, Stepper, Time};
 use quorate_phi_detector::{
     Stamp,
     memory::Window,
@@ -43,7 +43,7 @@ struct Arrival {
 impl EventLoop {
     /// Runs until the model has learned the interval. The heartbeats of the peers are spread over it.
     fn warmed_up(config: Config<AnyModel>, peers: u32, duty: Duty) -> Self {
-        let mut node = Stepper::new(Monitor::new(config, 1, Time::ZERO).unwrap());
+        let mut node = Stepper::new(Monitor::new(config, Seed::from_parts(0, 1), Time::ZERO).unwrap());
         let mut arrivals = VecDeque::new();
         for peer in 1..=peers {
             let from = NodeId(peer.into());
@@ -335,7 +335,7 @@ fn frequent_pauses_do_not_hide_a_crash() {
 /// Polls a monitor of 16 peers on a fixed tick, until each has sent 40 heartbeats at this interval.
 fn counts_on_tick(config: Config<AnyModel>, tick: Duration, interval: Duration) -> Counts {
     let peers = || (1..=16).map(NodeId);
-    let mut node = Stepper::new(Monitor::new(config, 1, Time::ZERO).unwrap());
+    let mut node = Stepper::new(Monitor::new(config, Seed::from_parts(0, 1), Time::ZERO).unwrap());
     for peer in peers() {
         node.submit(Time::ZERO, Command::Watch { peer, duty: Duty::Both });
     }

@@ -2,7 +2,7 @@
 
 use core::{hint::black_box, time::Duration};
 
-use quorate_machine::{NodeId, Rng, Stepper, Time};
+use quorate_machine::{NodeId, Rng, Seed, Stepper, Time};
 use quorate_phi_detector::{
     Detector, Model, Stamp, Threshold,
     monitor::{Command, Config, Duty, Message, Monitor},
@@ -92,7 +92,7 @@ fn cpu_share(mut receive: impl FnMut(u64, u64, u32)) -> f64 {
 /// Measures a [`Monitor`] that only receives heartbeats.
 fn monitor<M: Model>(model: M) -> f64 {
     let config = Config { beat: None, ..Config::new(NodeId(u64::MAX), model, vec![Threshold::default()]) };
-    let monitor = Monitor::new(config, 1, Time::ZERO).expect("a valid configuration");
+    let monitor = Monitor::new(config, Seed::from_parts(0, 1), Time::ZERO).expect("a valid configuration");
     let mut node = Stepper::new(monitor);
     for peer in 0..PEERS {
         let command = Command::Watch { peer: NodeId(peer.into()), duty: Duty::Hear };
