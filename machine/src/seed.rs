@@ -38,7 +38,8 @@ impl Seed {
     #[cfg(feature = "random")]
     pub fn random() -> Self {
         let number = getrandom::u64().expect("the operating system provides random numbers");
-        let since_1970 = std::time::UNIX_EPOCH.elapsed().unwrap_or_default();
+        // A clock before 1970 must not give every start the same time.
+        let since_1970 = std::time::UNIX_EPOCH.elapsed().unwrap_or_else(|error| error.duration());
         Self::from_parts(number, u64::try_from(since_1970.as_nanos()).unwrap_or(u64::MAX))
     }
 

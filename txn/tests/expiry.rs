@@ -257,7 +257,7 @@ pub(crate) fn a_step_that_is_rejected_during_its_wait_is_not_compensated() {
 pub(crate) fn a_refusal_after_a_wait_is_compensated_after_a_restart() {
     for is_cancelled in [false, true] {
         let mut driver = refused_after_its_wait(is_cancelled);
-        assert_eq!(driver.wal[1..], [Record::Step { number: 1, step: 0, end: End::Unknown }]);
+        assert_eq!(driver.wal[2..], [Record::Step { number: 1, step: 0, end: End::Unknown }]);
 
         driver.restart();
         assert_eq!(driver.calls(), "-approval", "cancelled: {is_cancelled}");

@@ -90,6 +90,46 @@ fn sagas_end() {
     assert_eq!(ended.count(), COMMANDS);
 }
 
+fn next_key(lab: &mut Lab<OnLeader<Executor>>) -> (NodeId, saga::Key) {
+    loop {
+        let (id, event) = lab.next_event(Duration::from_secs(10)).unwrap();
+        if let Event::Machine(executor::Event::Run(run)) = event {
+            return (id, run.key);
+        }
+    }
+}
+
+/// Starts a new cluster that runs sagas. Returns its leader, and the key of its first call.
+fn start_first_saga(lab: &mut Lab<OnLeader<Executor>>) -> (NodeId, saga::Key) {
+    for id in IDS {
+        let raft = quorate_raft::Config::new(id, Voters::majority(IDS).unwrap());
+        let machine =
+            saga::Config::new(OWN, vec![saga::Plan::new("order").stage([saga::Step::pivot("charge")])]);
+        lab.start(id, Config { raft, machine, tag_of: |_| None, records_max: 3 }).unwrap();
+    }
+
+    let (leader, _) = lab.next_event(Duration::from_secs(10)).unwrap();
+    lab.submit(leader, executor::Command::Start { plan: "order", input: "".into() });
+    next_key(lab)
+}
+
+#[test]
+fn a_saga_keeps_its_key_after_a_failover_and_a_new_cluster_does_not_repeat_it() {
+    let mut lab = Lab::new();
+    let (leader, key) = start_first_saga(&mut lab);
+    assert!(key.saga.number > 1_000, "the wall clock of an instance includes the time until its election");
+
+    lab.crash(leader);
+    assert_eq!(next_key(&mut lab).1, key);
+
+    for id in IDS {
+        lab.replace_disk(id, quorate_raft::Image::default());
+    }
+    lab.run(Duration::from_secs(10));
+    let (_, new) = start_first_saga(&mut lab);
+    assert!(new.saga.number > key.saga.number + 10_000_000, "{new} follows {key}");
+}
+
 /// Starts a replicated coordinator, and returns the node that runs it.
 fn start_coordinator(lab: &mut Lab<OnLeader<Commit>>) -> NodeId {
     for id in IDS {

@@ -31,6 +31,7 @@ mod tests {
     pub(crate) mod overload;
     pub(crate) mod participant_down;
     pub(crate) mod policies;
+    pub(crate) mod saga_keys;
     pub(crate) mod saga_overload;
     pub(crate) mod saga_restarts;
     pub(crate) mod saga_search;

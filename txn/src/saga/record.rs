@@ -1,6 +1,7 @@
 use alloc::{borrow::Cow, collections::BTreeMap, vec::Vec};
 
 use bytes::Bytes;
+use quorate_machine::NodeId;
 use thiserror::Error;
 
 /// A record for the node's write-ahead log (WAL), also known as the saga log.
@@ -32,6 +33,8 @@ pub enum Record {
         /// The saga.
         number: u64,
     },
+    /// The id of the node, which is part of its idempotency keys. It precedes the first saga.
+    Node(NodeId),
 }
 
 /// The recorded state of a step.
@@ -60,7 +63,9 @@ impl End {
 /// The state from which a node recovers, built from the records of its write-ahead log.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Image {
-    /// How many sagas have begun.
+    /// The id of the node. `None` before the first saga, and if a release before 0.2.0 began that saga.
+    pub node: Option<NodeId>,
+    /// The number of the latest saga; 0 if none has begun.
     pub begun: u64,
     /// The open sagas, by number.
     pub sagas: BTreeMap<u64, Kept>,
@@ -142,6 +147,7 @@ impl Image {
             Record::Ended { number } => {
                 self.sagas.remove(&number).ok_or(RecordError::NotOpen { number })?;
             }
+            Record::Node(id) => self.node = Some(id),
         }
         Ok(())
     }

@@ -4,6 +4,7 @@
 use std::{fs, io::Write, path::Path, process::ExitCode};
 
 use quorate_sim::harness::{Process, child, run_if_child, run_tests, test};
+use quorate_txn::saga::Saga;
 
 #[path = "../../examples/durable_saga.rs"]
 mod example;
@@ -62,41 +63,62 @@ impl Example {
         self.0.send(line);
         self.expect(answers);
     }
+
+    /// Starts a saga for Ann, and returns its id.
+    fn start_trip(&self) -> Saga {
+        self.0.send("start ann");
+        let line = self.0.line();
+        line.strip_suffix(" started").unwrap().parse().unwrap()
+    }
 }
 
 fn a_cancellation_survives_a_kill(wal: &Path) {
     let process = Example::start(wal);
-    process.ask("start ann", &["n1-1 started", "n1-1-0: run hotel for ann"]);
-    process.ask("done n1-1-0", &["n1-1-1: run flight for ann"]);
-    process.ask("cancel n1-1", &["n1-1 will be compensated"]);
+    let saga = process.start_trip();
+    process.expect(&[&format!("{saga}-0: run hotel for ann")]);
+    process.ask(format!("done {saga}-0"), &[&format!("{saga}-1: run flight for ann")]);
+    process.ask(format!("cancel {saga}"), &[&format!("{saga} will be compensated")]);
     drop(process);
 
     let process = Example::start(wal);
-    process.expect(&["n1-1-1-undo: compensate flight for ann"]);
+    process.expect(&[&format!("{saga}-1-undo: compensate flight for ann")]);
     // After a restart, the list also has the compensation that waits for its turn.
-    let calls = ["n1-1-0-undo: compensate hotel, attempt 0", "n1-1-1-undo: compensate flight, attempt 1"];
-    process.ask("list", &calls);
-    process.ask("done n1-1-1-undo", &["n1-1-0-undo: compensate hotel for ann"]);
-    process.ask("done n1-1-0-undo", &["n1-1 is compensated"]);
-    process.ask("start bob", &["n1-2 started"]);
+    let hotel = format!("{saga}-0-undo: compensate hotel, attempt 0");
+    let flight = format!("{saga}-1-undo: compensate flight, attempt 1");
+    process.ask("list", &[&hotel, &flight]);
+    process.ask(format!("done {saga}-1-undo"), &[&format!("{saga}-0-undo: compensate hotel for ann")]);
+    process.ask(format!("done {saga}-0-undo"), &[&format!("{saga} is compensated")]);
+
+    let next = Saga { number: saga.number + 1, ..saga };
+    process.ask("start bob", &[&format!("{next} started")]);
 }
 
 fn a_saga_completes(wal: &Path) {
-    Example::start(wal).ask("start ann", &["n1-1 started"]);
-    for (key, next) in [("n1-1-0", "n1-1-1: run flight"), ("n1-1-1", "n1-1-2: run payment")] {
+    let saga = Example::start(wal).start_trip();
+    for (step, next) in [(0, "flight"), (1, "payment")] {
+        let key = format!("{saga}-{step}");
         fs::File::options().append(true).open(wal).unwrap().write_all(br#"{"Step":{"num"#).unwrap();
         let process = Example::start(wal);
-        process.expect(&[key]);
-        process.ask(format!("done {key}"), &[next]);
+        process.expect(&[&key]);
+        process.ask(format!("done {key}"), &[&format!("{saga}-{}: run {next}", step + 1)]);
     }
     let process = Example::start(wal);
-    process.expect(&["n1-1-2: run payment"]);
-    for line in [&b""[..], b"\xff", b"book ann", b"cancel trip", b"cancel n1-9", b"done n1-1", b"fail n1-1-7"]
-    {
+    process.expect(&[&format!("{saga}-2: run payment")]);
+    let without_step = format!("done {saga}");
+    let unknown_step = format!("fail {saga}-7");
+    for line in [
+        &b""[..],
+        b"\xff",
+        b"book ann",
+        b"cancel trip",
+        b"cancel n1-9",
+        without_step.as_bytes(),
+        unknown_step.as_bytes(),
+    ] {
         process.ask(line, &["error: "]);
     }
-    process.ask("cancel n1-1", &["error: it is too late"]);
-    process.ask("done n1-1-2", &["n1-1 is booked"]);
+    process.ask(format!("cancel {saga}"), &["error: it is too late"]);
+    process.ask(format!("done {saga}-2"), &[&format!("{saga} is booked")]);
 }
 
 fn a_locked_or_corrupt_wal_is_left_alone(wal: &Path) {
@@ -106,7 +128,7 @@ fn a_locked_or_corrupt_wal_is_left_alone(wal: &Path) {
         assert!(String::from_utf8_lossy(&output.stderr).contains(message), "{output:?}");
     };
     let process = Example::start(wal);
-    process.ask("start ann", &["n1-1 started"]);
+    process.start_trip();
     fails_with("cannot lock the WAL");
 
     // A second process may have opened the file that the first has since replaced.
@@ -127,14 +149,16 @@ fn a_locked_or_corrupt_wal_is_left_alone(wal: &Path) {
 
 /// After a failed sync, a start can read records that are not on the disk. A power failure then leaves zeros there.
 fn a_start_writes_the_wal_again(wal: &Path) {
-    Example::start(wal).ask("start ann", &["n1-1 started"]);
+    let saga = Example::start(wal).start_trip();
     let unsynced = wal.with_extension("unsynced");
     fs::hard_link(wal, &unsynced).unwrap();
     fs::write(wal.with_extension("wal.new"), "the copy of an interrupted start\n".repeat(100)).unwrap();
-    Example::start(wal).expect(&["n1-1-0: run hotel for ann"]);
+    Example::start(wal).expect(&[&format!("{saga}-0: run hotel for ann")]);
 
     fs::write(unsynced, [0; 100]).unwrap();
-    Example::start(wal).ask("start bob", &["n1-1-0: run hotel for ann", "n1-2 started"]);
+    let next = Saga { number: saga.number + 1, ..saga };
+    Example::start(wal)
+        .ask("start bob", &[&format!("{saga}-0: run hotel for ann"), &format!("{next} started")]);
 }
 
 /// The example with a limit of zero on the size of files, so that it fails to write as on a full disk.
@@ -149,13 +173,13 @@ fn on_a_full_disk() -> std::process::Command {
 
 #[cfg(unix)]
 fn a_full_disk_leaves_no_copy(wal: &Path) {
-    Example::start(wal).ask("start ann", &["n1-1 started"]);
+    let saga = Example::start(wal).start_trip();
 
     let output = on_a_full_disk().arg(wal).output().unwrap();
     assert!(String::from_utf8_lossy(&output.stderr).contains("FileTooLarge"), "{output:?}");
     assert!(!wal.with_extension("wal.new").exists(), "the copy remains");
 
-    Example::start(wal).expect(&["n1-1-0: run hotel for ann"]);
+    Example::start(wal).expect(&[&format!("{saga}-0: run hotel for ann")]);
 }
 
 #[cfg(unix)]
@@ -166,11 +190,11 @@ fn a_start_keeps_the_owner(wal: &Path) {
     const GROUP: u32 = 5_678;
 
     let lock = wal.with_extension("wal.lock");
-    Example::start(wal).ask("start ann", &["n1-1 started"]);
+    let saga = Example::start(wal).start_trip();
     fs::remove_file(&lock).unwrap();
     chown(wal, Some(USER), Some(GROUP)).expect("this test needs root");
 
-    Example::start(wal).expect(&["n1-1-0: run hotel for ann"]);
+    Example::start(wal).expect(&[&format!("{saga}-0: run hotel for ann")]);
     for path in [wal, &lock] {
         let file = fs::metadata(path).unwrap();
         assert_eq!((file.uid(), file.gid()), (USER, GROUP), "{}", path.display());

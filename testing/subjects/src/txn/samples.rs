@@ -260,6 +260,7 @@ impl Scripted for Trips {
             ("unknown", step(End::Unknown)),
             ("undone", step(End::Undone)),
             ("ended", saga::Record::Ended { number }),
+            ("node", saga::Record::Node(NodeId(7))),
         ];
         let golden = Golden::in_file("tests/golden/saga.hex");
         Some(records.into_iter().fold(golden, |golden, (kind, record)| golden.sample(kind, encode(&record))))

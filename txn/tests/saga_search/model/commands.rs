@@ -77,6 +77,11 @@ impl Model {
             return Ok(None);
         };
 
+        if !self.is_id_recorded {
+            self.is_id_recorded = true;
+            self.cx.due.push(Due::Note(Record::Node(self.cx.config.id)));
+        }
+
         let response = Event::Started { tag, saga: saga.id };
         let record = Record::Begun { number, plan: plan.into(), fingerprint: 0, input: input.clone() };
         saga.persist(record, &mut self.cx);

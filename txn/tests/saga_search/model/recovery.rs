@@ -22,7 +22,15 @@ impl Model {
             .iter()
             .map(|(number, kept)| (*number, OpenSaga::recover(*number, kept, &designs, &cx)));
         let sagas = sagas.collect();
-        Self { designs, begun: image.begun, sagas, unsynced: VecDeque::new(), last_ticket: Ticket(0), cx }
+        Self {
+            designs,
+            begun: image.begun,
+            is_id_recorded: image.node.is_some(),
+            sagas,
+            unsynced: VecDeque::new(),
+            last_ticket: Ticket(0),
+            cx,
+        }
     }
 }
 

@@ -1,0 +1,132 @@
+//! Idempotency keys neither repeat after a lost disk, nor change with the node's id.
+
+use core::time::Duration;
+
+use quorate_txn::saga::executor::{
+    Command, Config, Durable, Event, Executor, Image, Key, Lab, NodeId, Plan, Record, RecoverError, Report,
+    Seed, Step,
+};
+
+const HOST: NodeId = NodeId(1);
+const SECOND: Duration = Duration::from_secs(1);
+
+fn config(id: NodeId) -> Config {
+    Config::new(id, vec![Plan::new("order").stage([Step::pivot("charge")])])
+}
+
+fn started() -> Lab<Executor> {
+    let mut lab = Lab::new();
+    lab.start(HOST, config(HOST)).expect("a valid configuration");
+    lab
+}
+
+fn start_at(lab: &mut Lab<Executor>, unix_nanos: u64) {
+    let seed = Seed::from_parts(7, unix_nanos);
+    lab.start_with(HOST, |image, _, now| Executor::recover(config(HOST), image, seed, now))
+        .expect("its own WAL");
+}
+
+fn next_key(lab: &mut Lab<Executor>) -> Key {
+    loop {
+        if let (_, Event::Run(run)) = lab.next_event(SECOND).expect("a call") {
+            return run.key;
+        }
+    }
+}
+
+/// Starts a saga, and returns the key of its call.
+fn order(lab: &mut Lab<Executor>) -> Key {
+    lab.submit(HOST, Command::Start { plan: "order", input: "".into() });
+    next_key(lab)
+}
+
+fn complete(lab: &mut Lab<Executor>, key: Key) {
+    lab.submit(HOST, Command::Report { key, report: Report::Done("".into()) });
+    lab.run(SECOND);
+}
+
+fn checkpoint(lab: &Lab<Executor>) -> Image {
+    let mut image = Image::default();
+    let node = lab.node(HOST).expect("it runs");
+    node.checkpoint(&mut |record| Executor::absorb(&mut image, record).expect("its own record"));
+    image
+}
+
+#[test]
+pub(crate) fn a_node_with_an_empty_disk_repeats_no_key() {
+    let mut lab = started();
+    let lost = [order(&mut lab), order(&mut lab), order(&mut lab)];
+
+    lab.replace_disk(HOST, Image::default());
+    lab.start(HOST, config(HOST)).expect("an empty disk");
+    let new = order(&mut lab);
+    assert!(new.saga.number > lost[2].saga.number, "{new} follows {lost:?}");
+}
+
+#[test]
+pub(crate) fn only_an_empty_wal_takes_its_number_from_the_clock() {
+    let mut lab = Lab::new();
+    start_at(&mut lab, 5_000_000);
+    let first = order(&mut lab);
+    assert_eq!(first.saga.number, 5_000);
+    complete(&mut lab, first);
+
+    for (unix_nanos, expected) in [(0, 5_001), (u64::MAX, 5_002)] {
+        start_at(&mut lab, unix_nanos);
+        let key = order(&mut lab);
+        assert_eq!(key.saga.number, expected);
+        complete(&mut lab, key);
+    }
+}
+
+#[test]
+fn any_time_gives_a_valid_first_number() {
+    for unix_nanos in [0, u64::MAX] {
+        let mut lab = Lab::new();
+        start_at(&mut lab, unix_nanos);
+        let key = order(&mut lab);
+
+        start_at(&mut lab, unix_nanos);
+        assert_eq!(next_key(&mut lab), key);
+    }
+}
+
+#[test]
+pub(crate) fn a_wal_rejects_another_id() {
+    let mut lab = started();
+    let key = order(&mut lab);
+
+    let other = NodeId(2);
+    assert_eq!(lab.start(HOST, config(other)), Err(RecoverError::OtherNode { found: HOST, expected: other }));
+
+    lab.start(HOST, config(HOST)).expect("its own WAL");
+    assert_eq!(next_key(&mut lab), key);
+}
+
+#[test]
+pub(crate) fn a_checkpoint_keeps_the_id() {
+    let mut lab = started();
+    assert_eq!(checkpoint(&lab), Image::default());
+    order(&mut lab);
+    assert_eq!(checkpoint(&lab).node, Some(HOST));
+
+    lab.start(HOST, config(HOST)).expect("its own WAL");
+    assert_eq!(checkpoint(&lab).node, Some(HOST));
+}
+
+/// Under `on_leader`, a follower of 0.1.13 could not read the id.
+#[test]
+pub(crate) fn a_wal_with_sagas_of_an_earlier_release_gets_no_id() {
+    let mut image = Image::default();
+    let begun = Record::Begun { number: 3, plan: "".into(), fingerprint: 0, input: "".into() };
+    for record in [begun, Record::Ended { number: 3 }] {
+        Executor::absorb(&mut image, record).expect("a valid record");
+    }
+
+    let mut lab = Lab::new();
+    lab.replace_disk(HOST, image);
+    start_at(&mut lab, 5_000_000);
+    assert_eq!(order(&mut lab).saga.number, 4);
+    assert_eq!(lab.disk(HOST).expect("a disk").node, None);
+    assert_eq!(checkpoint(&lab).node, None);
+}
