@@ -1,9 +1,10 @@
-//! Two sagas of a script whose calls were stuck, written by `18ace622/write_sagas.rs`.
+//! Two sagas of a script whose calls were stuck, written by `18ace622/write_sagas.rs`, and one in a WAL with the node's id.
 
-use std::time::Duration;
+use std::{path::Path, time::Duration};
 
+use quorate_journal::{Folder, Identity, Limits, Output, Runner, Tag};
 use quorate_txn::saga::executor::{
-    Act, Command, Config, Event, Executor, Job, NodeId, NotDone, RecoverError, Script,
+    Act, Command, Config, Event, Executor, Job, Key, NodeId, NotDone, Plan, RecoverError, Script, Step,
 };
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
@@ -62,4 +63,46 @@ fn a_script_with_another_type_of_result_does_not_start() {
     let mut lab = stored::<Executor>("18ace622/sagas", &[NODE]);
     let started = lab.start(NODE, Config::new(NODE, vec![script::<u64>().plan()]));
     assert!(matches!(started, Err(RecoverError::PlanChanged { .. })), "{started:?}");
+}
+
+fn charges(node: NodeId) -> Config {
+    Config::new(node, vec![Plan::new("order").stage([Step::pivot("charge")])])
+}
+
+#[test]
+fn a_wal_with_an_id_keeps_its_keys_and_rejects_another_id() {
+    let mut lab = stored::<Executor>("1c46fc82/sagas", &[NODE]);
+    let other = NodeId(2);
+    assert_eq!(
+        lab.start(NODE, charges(other)),
+        Err(RecoverError::OtherNode { found: NODE, expected: other })
+    );
+
+    lab.start(NODE, charges(NODE)).unwrap();
+    lab.submit(NODE, Command::Start { plan: "order", input: "bob".into() });
+    lab.run(Duration::from_secs(1));
+
+    let calls = lab.node(NODE).unwrap().list().flat_map(|saga| saga.calls);
+    let keys: Vec<_> = calls.map(|call| call.key.to_string()).collect();
+    assert_eq!(keys, ["n1-1799169334684744-0", "n1-1799169334684745-0"]);
+}
+
+/// Starts a saga in a new directory, and returns the key of its call.
+fn first_key(directory: &Path) -> Key {
+    let identity = Identity { cluster: "orders".into(), node: NODE };
+    let folder = Folder::open_for(directory, identity, &[NODE].into()).unwrap();
+    let mut runner = Runner::<Executor>::open(folder, charges(NODE), Limits::default()).unwrap();
+
+    runner.inbox().submit(Tag(1), Command::Start { plan: "order", input: "ann".into() }).unwrap();
+    loop {
+        if let Output::Emit(Event::Run(run)) = runner.next_output().unwrap().unwrap() {
+            return run.key;
+        }
+    }
+}
+
+#[test]
+fn a_new_directory_does_not_repeat_the_keys_of_a_lost_one() {
+    let disks = tempfile::tempdir().unwrap();
+    assert_ne!(first_key(&disks.path().join("lost")), first_key(&disks.path().join("new")));
 }
