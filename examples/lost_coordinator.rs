@@ -75,6 +75,11 @@ enum Node {
     Bank(Box<Outside<Commit>>, OutboxOf<Outside<Commit>>),
 }
 
+/// Constant seeds make this simulation repeatable. A real node passes `Seed::random()`.
+const fn seed_of(id: NodeId) -> Seed {
+    Seed::from_parts(id.0, 0)
+}
+
 impl Node {
     fn computer(id: NodeId, members: &[NodeId]) -> Self {
         let voters = Voters::majority(members.iter().copied()).expect("distinct ids");
@@ -86,16 +91,14 @@ impl Node {
         };
 
         let image = quorate_raft::Image::default();
-        let node =
-            OnLeader::recover(config, image, Seed::random(), Time::ZERO).expect("a valid configuration");
+        let node = OnLeader::recover(config, image, seed_of(id), Time::ZERO).expect("a valid configuration");
         Self::Computer(Box::new(node), OutboxOf::<OnLeader<Commit>>::new())
     }
 
     fn bank(id: NodeId, members: &[NodeId]) -> Self {
         let config = (Config::new(id), Group { id: COORDINATOR, members: members.to_vec() });
         let image = commit::Image::default();
-        let node =
-            Outside::recover(config, image, Seed::random(), Time::ZERO).expect("a valid configuration");
+        let node = Outside::recover(config, image, seed_of(id), Time::ZERO).expect("a valid configuration");
         Self::Bank(Box::new(node), OutboxOf::<Outside<Commit>>::new())
     }
 

@@ -34,9 +34,8 @@ impl Chance {
 /// A deterministic random number generator as a plain value: the n-th draw is SipHash-2-4 of n under the
 /// seed.
 ///
-/// Neither the sequence nor its reduction to a range ever changes, because test corpora store seeds. Drivers
-/// pass a new random seed at each start: with equal seeds, two nodes or two starts would draw the same
-/// timeouts and ids.
+/// Neither the sequence nor its reduction to a range ever changes, because test corpora store seeds. A state machine
+/// creates its generator from the [number of its `Seed`](crate::Seed::number).
 ///
 /// ```
 /// use quorate_machine::Rng;

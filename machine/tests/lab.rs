@@ -239,3 +239,17 @@ where
 {
     lab
 }
+
+#[test]
+fn each_start_has_another_number_and_a_later_wall_clock_time() {
+    let mut lab: Lab<Note> = Lab::new();
+    let mut seeds = Vec::new();
+    for id in [ANN, BOB, BOB] {
+        let start = |texts, seed: quorate_machine::Seed, now| {
+            seeds.push((seed.number(), seed.unix_nanos()));
+            quorate_machine::Durable::recover((), texts, seed, now)
+        };
+        lab.start_with(id, start).expect("a note starts from any disk");
+    }
+    assert_eq!(seeds, [(1, 1), (2, 1), (3, 2)]);
+}

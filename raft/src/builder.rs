@@ -15,14 +15,14 @@ use crate::{
 /// ```
 /// use std::time::Duration;
 ///
-/// use quorate_raft::node::{Builder, Image, NodeId, Time};
+/// use quorate_raft::node::{Builder, Image, NodeId, Seed, Time};
 ///
 /// let members = [(NodeId(1), "a:7000"), (NodeId(2), "b:7000"), (NodeId(3), "c:7000")];
 /// let node = Builder::new(NodeId(2), members)?
 ///     .election_timeout(Duration::from_secs(1))
 ///     .max_message_bytes(60_000)
 ///     .configure(|config| config.log_bytes_max = 64 << 20)
-///     .start(Image::default(), 0x5eed, Time::ZERO)?;
+///     .start(Image::default(), Seed::random(), Time::ZERO)?;
 /// assert_eq!(node.address(NodeId(3)).unwrap(), "c:7000");
 /// # Ok::<(), Box<dyn std::error::Error>>(())
 /// ```
@@ -151,11 +151,11 @@ impl Builder {
     /// cannot check: pass the Unix time in nanoseconds, or a random number. Its two highest bits are ignored.
     ///
     /// ```
-    /// use quorate_raft::node::{Builder, Image, NodeId, Time};
+    /// use quorate_raft::node::{Builder, Image, NodeId, Seed, Time};
     ///
     /// let members = [(NodeId(1), "a:7000"), (NodeId(2), "b:7000"), (NodeId(3), "c:7000")];
     /// let stamp = u64::try_from(std::time::UNIX_EPOCH.elapsed()?.as_nanos())?;
-    /// let node = Builder::new(NodeId(2), members)?.rejoin(stamp).start(Image::default(), 7, Time::ZERO)?;
+    /// let node = Builder::new(NodeId(2), members)?.rejoin(stamp).start(Image::default(), Seed::random(), Time::ZERO)?;
     /// assert!(node.is_rejoining());
     /// # Ok::<(), Box<dyn std::error::Error>>(())
     /// ```
@@ -169,7 +169,7 @@ impl Builder {
     /// Edits any other setting. Later calls override earlier ones.
     ///
     /// ```
-    /// # use quorate_raft::node::{Builder, Image, NodeId, Time};
+    /// # use quorate_raft::node::{Builder, Image, NodeId, Seed, Time};
     /// # let builder = Builder::new(NodeId(1), [(NodeId(1), "a:7000")])?;
     /// // The application has stored its state itself, and the log may take a gigabyte.
     /// # let last_applied = quorate_raft::Index::ZERO;
@@ -177,7 +177,7 @@ impl Builder {
     ///     config.applied = last_applied;
     ///     config.log_bytes_max = 1 << 30;
     /// });
-    /// # builder.start(Image::default(), 7, Time::ZERO)?;
+    /// # builder.start(Image::default(), Seed::random(), Time::ZERO)?;
     /// # Ok::<(), Box<dyn std::error::Error>>(())
     /// ```
     #[must_use]
@@ -190,11 +190,10 @@ impl Builder {
     /// [`RaftNode::absorb`](crate::Durable::absorb). Only a node that has never run may start from an empty
     /// image, unless [`rejoin`](Self::rejoin) is set.
     ///
-    /// The `seed` randomizes election timeouts, together with the node's id and the number of its starts. So
-    /// it may be the same on all nodes and at each start. The node does nothing until it is polled.
+    /// The `seed` randomizes election timeouts. The node does nothing until it is polled.
     ///
     /// ```
-    /// use quorate_raft::node::{Builder, Durable, Image, NodeId, RaftNode, Record, Stepper, Term, Time};
+    /// use quorate_raft::node::{Builder, Durable, Image, NodeId, RaftNode, Record, Seed, Stepper, Term, Time};
     /// # let builder = Builder::new(NodeId(1), [(NodeId(1), "a:7000"), (NodeId(2), "b:7000")])?;
     /// # let wal = [Record::Vote { term: Term(3), vote: None }];
     ///
@@ -202,7 +201,7 @@ impl Builder {
     /// for record in wal {
     ///     RaftNode::absorb(&mut image, record)?;
     /// }
-    /// let node = Stepper::new(builder.start(image, 7, Time::ZERO)?);
+    /// let node = Stepper::new(builder.start(image, Seed::random(), Time::ZERO)?);
     /// assert_eq!(node.machine().status().term, Term(3));
     /// # Ok::<(), Box<dyn std::error::Error>>(())
     /// ```

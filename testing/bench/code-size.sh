@@ -19,8 +19,8 @@ name = "code-size"
 edition = "2024"
 
 [dependencies]
-quorate-gossip.path = "$root/gossip"
-quorate-raft.path = "$root/raft"
+quorate-gossip = { path = "$root/gossip", default-features = false }
+quorate-raft = { path = "$root/raft", default-features = false }
 
 [profile.release]
 opt-level = "z"

@@ -12,3 +12,4 @@ mod durable_halves;
 mod dynamo;
 mod dynamo_faults;
 mod dynamo_rules;
+mod seeds;

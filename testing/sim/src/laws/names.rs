@@ -62,7 +62,7 @@ impl Renaming {
 /// use quorate_machine::NodeId;
 /// use quorate_sim::{Subject, laws::Names};
 ///
-/// # use quorate_machine::{Durable, InputOf, Machine, OutboxOf, Time};
+/// # use quorate_machine::{Durable, InputOf, Machine, OutboxOf, Seed, Time};
 /// # #[derive(Clone)]
 /// # struct Node;
 /// # impl Machine for Node {
@@ -74,7 +74,7 @@ impl Renaming {
 /// # impl Durable for Node {
 /// #     type Config = Config; type Image = Option<NodeId>; type Error = ();
 /// #     fn absorb(_: &mut Option<NodeId>, _: Vote) -> Result<(), ()> { Ok(()) }
-/// #     fn recover(_: Config, _: Option<NodeId>, _: u64, _: Time) -> Result<Self, ()> { Ok(Self) }
+/// #     fn recover(_: Config, _: Option<NodeId>, _: Seed, _: Time) -> Result<Self, ()> { Ok(Self) }
 /// #     fn checkpoint(&self, _: &mut dyn FnMut(Vote)) {}
 /// # }
 /// struct Config {
