@@ -20,7 +20,8 @@
 
 use crate::{
     id::{Index, LogId, Term},
-    membership::members::Members,
+    membership::{log::MembershipLog, members::Members},
+    shared::{admission::Admission, identity::WalId},
     state::{Out, RaftNode},
     storage::record::Image,
 };
@@ -38,6 +39,12 @@ const RESTART: u64 = TERM_MASK + 1;
 pub(crate) fn is_empty(image: &Image) -> bool {
     let requests_barrier = image.incarnation & STATE_MASK == REQUESTING && image.last() == Index::ZERO;
     requests_barrier || *image == Image::default()
+}
+
+/// Whether the identity of a WAL has been dropped, for example by tables that were written for an earlier release.
+pub(crate) fn lacks_identity(admission: &Admission, membership: &MembershipLog) -> bool {
+    let is_assumed = admission.recorded().is_none() && admission.own().wal == WalId::ZERO;
+    is_assumed && membership.newest_first().any(|members| members.at() > Index::ZERO && members.has_wal_ids())
 }
 
 /// Zero if the node has no barrier, and otherwise never lower than it. The term is higher only if 256 terms have

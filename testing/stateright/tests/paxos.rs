@@ -56,7 +56,7 @@ impl App for OnPaxos {
 
     fn start(&self, id: NodeId, _: u64, image: Image) -> Log {
         let config = Config::new(id, Voters::majority((0..self.voters).map(NodeId)).unwrap());
-        let config = Config { joins: id.0 >= self.voters, log_keep_entries: 0, ..config };
+        let config = Config { log_keep_entries: 0, ..config };
         Log::recover(config, image, Seed::from_parts(1, 0), Time::ZERO).unwrap()
     }
 

@@ -2,7 +2,9 @@
 //! majority of the new ones.
 
 use quorate_machine::{NodeId, Seed, Time};
-use quorate_raft::{Builder, Config, Image, Index, LogId, Members, Snapshot, Stage};
+use quorate_raft::{
+    Builder, ClusterId, Config, Identity, Image, Index, LogId, Members, Peer, Snapshot, Stage, WalId,
+};
 
 use super::{Checked, Node, Spec, Step, rule};
 
@@ -79,7 +81,11 @@ impl Spec {
     fn members_in(&self, snapshot: &Snapshot, node: NodeId) -> Option<Members> {
         let base = snapshot.last;
         let snapshot = Some(snapshot.clone());
-        let image = Image { term: base.term, base, committed: base.index, snapshot, ..Image::default() };
+        let own = Peer { node, wal: WalId::ZERO };
+        let identity =
+            Some(Identity { own, stage: Stage::Admitted, cluster: ClusterId::ZERO, initial: Vec::new() });
+        let image =
+            Image { identity, term: base.term, base, committed: base.index, snapshot, ..Image::default() };
         let config = Config::new(node, self.initial_voters.clone());
         Some(Builder::from(config).start(image, Seed::from_parts(0, 0), Time::ZERO).ok()?.members().clone())
     }
