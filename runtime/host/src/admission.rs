@@ -6,6 +6,7 @@
 
 mod files;
 mod leftover;
+pub(crate) mod marks;
 mod trust;
 mod wal;
 
@@ -13,7 +14,7 @@ use std::{
     collections::BTreeSet,
     io,
     sync::{
-        Mutex, MutexGuard, PoisonError,
+        Arc, Mutex, MutexGuard, PoisonError,
         atomic::{AtomicBool, Ordering},
     },
     time::Duration,
@@ -25,7 +26,7 @@ use tokio::sync::watch;
 
 use self::leftover::History;
 pub use self::wal::Wal;
-pub(crate) use self::{files::Files, trust::Trust};
+pub(crate) use self::{files::Files, marks::Marks, trust::Trust};
 use crate::{
     FolderError,
     cluster::Cluster,
@@ -53,6 +54,7 @@ pub(crate) struct Admission {
     files: Files,
     pub(crate) cluster: Cluster,
     pub(crate) folders: PeerFolders,
+    pub(crate) marks: Arc<Marks>,
     /// Locked while a notice is checked and stored, so that a new node cannot meet two clusters first.
     state: Mutex<State>,
     /// This node's WAL. It also counts as changed when the stamps have, because the peers then need a new notice before the
@@ -70,11 +72,12 @@ struct State {
 
 impl Admission {
     /// Reads what earlier runs have stored.
-    pub(crate) fn open(files: Files, settings: Settings) -> Result<Self, FolderError> {
+    pub(crate) fn open(files: Files, settings: Settings, marks: Marks) -> Result<Self, FolderError> {
         Ok(Self {
             cluster: Cluster::open(files.clone(), &settings)?,
             folders: PeerFolders::open(files.clone(), &settings)?,
             state: Mutex::new(State { stamps: Stamps::read(&files)?, conflicting: BTreeSet::new() }),
+            marks: Arc::new(marks),
             wal: watch::Sender::new(settings.wal),
             lacks_members: AtomicBool::new(false),
             node: settings.node,
@@ -127,6 +130,7 @@ impl Admission {
             members,
             sources: SourceList::new(),
             wal: self.wal(),
+            marks: Some(self.marks.report_to(peer)),
         }
     }
 
@@ -137,6 +141,20 @@ impl Admission {
 
     /// Returns the trust in a peer after its notice. This blocks if the notice has something to store.
     pub(crate) fn on_notice(&self, peer: NodeId, notice: &Notice) -> io::Result<Trust> {
+        let trust = self.compare_clusters(peer, notice)?;
+        let (Trust::Accepted { .. }, Some(report)) = (trust, &notice.marks) else { return Ok(trust) };
+        if let Some(distrust) = self.marks.compare(peer, notice.folder, report) {
+            return Ok(distrust);
+        }
+
+        // Starts with a wrong path must neither displace the marks of the right one, nor vouch for this node.
+        if notice.wal != Wal::Waiting {
+            self.marks.record(peer, notice.folder, report);
+        }
+        Ok(trust)
+    }
+
+    fn compare_clusters(&self, peer: NodeId, notice: &Notice) -> io::Result<Trust> {
         if notice.status.is_undecided {
             return Ok(Trust::Deferred);
         }

@@ -5,6 +5,23 @@ use quorate_tls::TlsError;
 
 use crate::{AddressError, ConfigError, FolderError, JournalFolderError, WriteError};
 
+/// A data directory has gone back: it is an old copy, such as a volume snapshot, or its disk has lost synced records. Its
+/// node stops, and does not start from it again. Nothing in it is deleted, and a rescue still reads it.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error(
+    "{} is an old copy of this node's data directory, or its disk has lost synced records: node {} has seen a later state \
+     of it, so acknowledged votes and writes may be missing. Start this node from its latest directory if that exists. \
+     Otherwise set this one aside, and replace the node's disk",
+    path.display(), peer.0
+)]
+#[non_exhaustive]
+pub struct OldCopy {
+    /// The peer that has seen a later state.
+    pub peer: NodeId,
+    /// This node's directory.
+    pub path: PathBuf,
+}
+
 /// An error from opening a host. `E` is the state machine's error.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
@@ -21,6 +38,9 @@ pub enum OpenError<E> {
     /// The data directory cannot be used.
     #[error(transparent)]
     Folder(#[from] FolderError),
+    /// An earlier run has ended with [`RunError::OldCopy`].
+    #[error(transparent)]
+    OldCopy(OldCopy),
     /// The write-ahead log (WAL) cannot be opened.
     #[error(transparent)]
     Journal(#[from] JournalFolderError),
@@ -83,6 +103,9 @@ pub enum RunError {
         /// This node's directory.
         path: PathBuf,
     },
+    /// A peer has seen a later state of this node's data directory.
+    #[error(transparent)]
+    OldCopy(OldCopy),
     /// The initial members run [another protocol](crate::Network::with_protocol) than this node.
     #[error("node {} runs another protocol than this node", peer.0)]
     #[non_exhaustive]

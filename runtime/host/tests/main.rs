@@ -18,6 +18,7 @@ mod folder;
 mod late_messages;
 mod leftover;
 mod network;
+mod old_copies;
 mod peers;
 mod reconnect;
 mod recovery;

@@ -296,9 +296,15 @@ fn the_count_of_durable_records_survives_checkpoints_and_restarts() {
     assert_eq!(node.journal.durable_records(), 28);
 
     node.append("more,");
+    assert_eq!(node.journal.durable_records(), 29);
+
+    // A new segment does not show that the records before it are durable yet.
+    node.journal.persist::<_, Postcard>(None, "unsynced,".to_owned()).unwrap();
+    node.journal.flush();
     node.journal.request_checkpoint();
     node.checkpoint_if_due();
     assert_eq!(node.journal.durable_records(), 29);
+
     drop(node);
-    assert_eq!(Node::open(data.path(), limits()).unwrap().journal.durable_records(), 29);
+    assert_eq!(Node::open(data.path(), limits()).unwrap().journal.durable_records(), 30);
 }

@@ -36,7 +36,7 @@ impl Files {
         self.folder()?.write_text(name, text)
     }
 
-    fn folder(&self) -> io::Result<Arc<Folder>> {
+    pub(super) fn folder(&self) -> io::Result<Arc<Folder>> {
         self.folder.upgrade().ok_or_else(|| io::ErrorKind::ConnectionAborted.into())
     }
 }

@@ -27,6 +27,10 @@ pub(crate) enum Trust {
     PeerIsOutdated,
     /// The same holds for this node's directory, so this node must stop.
     OwnIsOutdated,
+    /// The peer's directory has fewer records than this node has seen in it.
+    PeerIsOldCopy,
+    /// The peer has seen more records in this node's directory, so this node must stop.
+    OwnIsOldCopy,
 }
 
 impl Trust {
@@ -40,8 +44,18 @@ impl Trust {
     pub(crate) fn log(self, node: NodeId, peer: NodeId) {
         let node = node.0;
         match self {
-            // The last two are logged with their details elsewhere.
-            Self::Accepted { .. } | Self::Deferred | Self::OtherProtocol | Self::OwnIsOutdated => {}
+            // The last three are logged with their details elsewhere.
+            Self::Accepted { .. }
+            | Self::Deferred
+            | Self::OtherProtocol
+            | Self::OwnIsOutdated
+            | Self::OwnIsOldCopy => {}
+            Self::PeerIsOldCopy => tracing::error!(
+                node,
+                %peer,
+                "rejecting all messages of a peer that has started from an old copy of its data directory, or has lost synced \
+                 records: set that directory aside, and replace the peer's disk"
+            ),
             Self::Unrelated => tracing::warn!(
                 node,
                 %peer,

@@ -29,7 +29,6 @@ enum Cause {
     Unreachable,
     /// A wrong certificate, or another protocol.
     Invalid,
-    OlderCopy,
     Refused(Refusal),
 }
 
@@ -42,7 +41,6 @@ impl Outage {
         let cause = match error {
             HandshakeError::Io(source) if source.kind() != io::ErrorKind::InvalidData => Cause::Unreachable,
             HandshakeError::Io(_) | HandshakeError::Malformed => Cause::Invalid,
-            HandshakeError::Refused(Refusal::OldIncarnation) => Cause::OlderCopy,
             HandshakeError::Refused(refusal) => Cause::Refused(*refusal),
         };
         let needs_operator = cause != Cause::Unreachable || self.since.elapsed() >= UNREACHABLE_MAX;
@@ -51,22 +49,10 @@ impl Outage {
         if needs_operator && !self.warned.contains(&cause) {
             self.warned.push(cause);
             tracing::warn!(node = self.node.0, peer = %self.peer, %address, %error, "cannot connect to peer");
-            if cause == Cause::OlderCopy {
-                self.log_older_copy();
-            }
         } else if self.errors.get(address) != Some(&error) {
             tracing::info!(node = self.node.0, peer = %self.peer, %address, %error, "cannot connect to peer");
         }
         self.errors.insert(address.clone(), error);
-    }
-
-    fn log_older_copy(&self) {
-        tracing::error!(
-            node = self.node.0,
-            peer = %self.peer,
-            "this node has started from an older copy of its data directory, or from a new one, so the peer rejects it. \
-             Stop it, and do not restart it from this directory: use the latest one, or treat that as lost"
-        );
     }
 
     pub(super) fn end(&self, address: &Address) {

@@ -12,9 +12,6 @@ use tokio::sync::watch;
 
 use super::handshake::{Introduction, Refusal};
 
-/// For how many directories of a peer that are not connected the incarnation is remembered.
-const CLOSED_DIRECTORIES_MAX: usize = 4;
-
 /// The peers whose connections are accepted, each with its newest ones. The event loop changes them while
 /// connections are accepted.
 #[derive(Debug, Default)]
@@ -41,8 +38,6 @@ struct PeerConnection {
     /// By the directory that the introduction names. So a second process with the peer's id neither displaces the member,
     /// nor keeps it out.
     latest: BTreeMap<Option<[u8; 8]>, Latest>,
-    /// Whether the peer has been rejected for its incarnation since its last connection.
-    is_outdated: bool,
     /// Whether the peer runs a version that is not supported.
     is_unsupported: bool,
     /// Whether this node is connected to the peer.
@@ -94,7 +89,7 @@ impl PeerRegistry {
     ) -> Result<watch::Receiver<u64>, Refusal> {
         let mut registry = self.lock();
         let state = registry.allowed.get_mut(&introduction.from()).ok_or(Refusal::Stranger)?;
-        state.forget_closed_directories();
+        state.latest.retain(|_, latest| !latest.connection.is_closed());
         let latest = state.latest.entry(introduction.directory()).or_default();
         if introduction.incarnation() < latest.incarnation {
             return Err(Refusal::OldIncarnation);
@@ -108,28 +103,9 @@ impl PeerRegistry {
 
         latest.incarnation = introduction.incarnation();
         latest.source = source;
-        state.is_outdated = false;
         state.accepted.send_replace(());
         latest.connection.send_modify(|number| *number = number.wrapping_add(1));
         Ok(latest.connection.subscribe())
-    }
-
-    /// Records that the peer was rejected for its incarnation, and returns whether that is new. It does not count
-    /// while a later incarnation is connected: the attempt may date from before the peer's restart.
-    pub(crate) fn mark_outdated(&self, peer: NodeId) -> bool {
-        let mut registry = self.lock();
-        let Some(state) = registry.allowed.get_mut(&peer) else { return false };
-        if state.is_outdated || state.has_incoming() {
-            return false;
-        }
-
-        state.is_outdated = true;
-        true
-    }
-
-    /// Whether the peer has been [marked](Self::mark_outdated) since its last connection.
-    pub(crate) fn is_outdated(&self, peer: NodeId) -> bool {
-        self.lock().allowed.get(&peer).is_some_and(|state| state.is_outdated)
     }
 
     /// Records whether the peer runs a version that is not supported.
@@ -215,23 +191,12 @@ impl PeerConnection {
     fn has_incoming(&self) -> bool {
         self.latest.values().any(|latest| !latest.connection.is_closed())
     }
-
-    /// Keeps those that were started most often.
-    fn forget_closed_directories(&mut self) {
-        let closed = self.latest.iter().filter(|(_, latest)| latest.connection.is_closed());
-        let mut closed: Vec<_> = closed.map(|(directory, latest)| (latest.incarnation, *directory)).collect();
-        closed.sort_unstable();
-        for (_, directory) in closed.iter().rev().skip(CLOSED_DIRECTORIES_MAX) {
-            self.latest.remove(directory);
-        }
-    }
 }
 
 impl Entries {
     fn allow(&mut self, peer: NodeId) {
         let new = || PeerConnection {
             latest: BTreeMap::new(),
-            is_outdated: false,
             is_unsupported: false,
             is_connected: false,
             unresponsive: watch::Sender::new(()),
@@ -265,23 +230,18 @@ mod tests {
     }
 
     #[test]
-    fn a_peer_is_outdated_only_from_a_rejection_without_a_connection_until_its_next_one() {
+    fn an_earlier_incarnation_is_rejected_only_while_a_later_one_is_connected() {
         let registry = PeerRegistry::default();
-        let peer = NodeId(2);
-        let introduction =
-            Introduction::new(&Identity { cluster: "test".into(), node: peer }, None, 3, NodeId(1));
-        registry.allow(peer);
+        let identity = Identity { cluster: "test".into(), node: NodeId(2) };
+        let register = |incarnation| {
+            registry.register(&Introduction::new(&identity, None, incarnation, NodeId(1)), None)
+        };
+        registry.allow(identity.node);
 
-        let connection = registry.register(&introduction, None).unwrap();
-        assert!(!registry.mark_outdated(peer));
-        drop(connection);
-
-        assert!(registry.mark_outdated(peer));
-        assert!(!registry.mark_outdated(peer), "it would be logged again");
-        assert!(registry.is_outdated(peer));
-
-        registry.register(&introduction, None).unwrap();
-        assert!(!registry.is_outdated(peer));
+        let later = register(3).unwrap();
+        assert!(register(2).is_err());
+        drop(later);
+        register(2).unwrap();
     }
 
     #[test]
