@@ -33,6 +33,7 @@ pub struct Builder {
     config: Config,
     initial: BTreeMap<NodeId, Bytes>,
     inherited: Option<Identity>,
+    added_wal: Option<WalId>,
 }
 
 impl Builder {
@@ -166,6 +167,17 @@ impl Builder {
         Ok(self)
     }
 
+    /// In place of [`within`](Self::within), if 0.1.13 has created the parent: every member of this group has the WAL id
+    /// zero, even one that is added later, so peers of 0.1.13 can follow its membership changes. The caller must never
+    /// start a member twice from an empty image. For `quorate-shards`; not part of the public API.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn without_wal_ids(mut self) -> Self {
+        self.inherited = Some(Identity::unrecorded(self.config.id));
+        self.added_wal = Some(WalId::ZERO);
+        self
+    }
+
     /// Edits any other setting. Later calls override earlier ones.
     ///
     /// ```
@@ -211,6 +223,7 @@ impl Builder {
     #[expect(clippy::needless_pass_by_value, reason = "a seed must not be used again")]
     pub fn start(self, image: Image, seed: Seed, now: Time) -> Result<RaftNode, RecoverError> {
         let mut raft = RaftNode::from_image(self.config, self.initial, self.inherited, image, &seed, now)?;
+        raft.membership.added_wal = self.added_wal;
         raft.campaign_if_sole_voter(now);
         Ok(raft)
     }
@@ -265,6 +278,6 @@ impl Builder {
 /// For a configuration that was read from a file. Its `voters` are the initial members, without addresses.
 impl From<Config> for Builder {
     fn from(config: Config) -> Self {
-        Self { config, initial: BTreeMap::new(), inherited: None }
+        Self { config, initial: BTreeMap::new(), inherited: None, added_wal: None }
     }
 }
