@@ -1,12 +1,10 @@
-//! Accounts with transfers, in 64 shards on three nodes. Run it with 1, 2 and 3 in three terminals.
-//!
-//! **Restart a node with `--no-bootstrap` after its id.** Otherwise nodes that lose their directories together can start
-//! a new, empty cluster.
+//! Accounts with transfers, in 64 shards on three nodes. Run it with 1, 2 and 3 in three terminals. At the first start,
+//! add `--new-cluster` after the id of one node.
 //!
 //! It does not log why Raft ignores a peer's messages. A conflict with a leader's log still stops the node.
 #![allow(clippy::print_stdout, clippy::print_stderr, clippy::disallowed_methods, reason = "a program")]
 
-use std::{collections::BTreeMap, env, error::Error, fs, io::BufRead as _, process, thread};
+use std::{collections::BTreeMap, env, error::Error, io::BufRead as _, process, thread};
 
 use quorate_shards::{
     Config, Ended, Part, Shards, SnapshotError, SnapshotReader, SnapshotWriter, StateMachine, block_on,
@@ -71,24 +69,21 @@ pub(crate) fn main() -> Result<(), Box<dyn Error>> {
     tracing_subscriber::fmt().with_max_level(tracing::Level::WARN).with_writer(std::io::stderr).init();
     let nodes = [(1, "127.0.0.1:9401"), (2, "127.0.0.1:9402"), (3, "127.0.0.1:9403")];
     let id = env::args().nth(1).ok_or("which node? Run it with 1, 2 or 3")?.parse()?;
-    let no_bootstrap = match env::args().nth(2).as_deref() {
+    let is_new = match env::args().nth(2).as_deref() {
         None => false,
-        Some("--no-bootstrap") => true,
-        Some(_) => return Err("the only option is --no-bootstrap".into()),
+        Some("--new-cluster") => true,
+        Some(_) => return Err("the only option is --new-cluster".into()),
     };
 
-    let data = format!("quorate-data/bank-{id}");
-    let has_data = fs::exists(format!("{data}/FORMAT"))?; // the first start writes this file
-    if no_bootstrap && !has_data {
-        return Err(format!("{data} is missing or empty: mount its disk, or replace this node").into());
-    }
-
-    let config = Config::new("bank", id, data, nodes)?;
-    serve(id, config)
+    let config = Config::new("bank", id, format!("quorate-data/bank-{id}"), nodes)?;
+    serve(id, config, is_new)
 }
 
-pub(crate) fn serve(id: u64, config: Config) -> Result<(), Box<dyn Error>> {
+pub(crate) fn serve(id: u64, config: Config, is_new: bool) -> Result<(), Box<dyn Error>> {
     let bank = Shards::start(config)?;
+    if is_new {
+        block_on(bank.new_cluster())?; // once, on one node
+    }
     println!("Node {id} is running. `cash 100` pays in, `cash rent 30` transfers, `rent` reads.");
 
     let watched = bank.clone();

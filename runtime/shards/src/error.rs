@@ -50,6 +50,13 @@ pub enum Error {
              replace the node that was started wrongly by one with a new id and an empty directory"
     )]
     OtherCluster(u64),
+    /// [`Shards::new_cluster`](crate::Shards::new_cluster) was called on a node that belongs to a cluster, or has
+    /// found one.
+    #[error("the cluster exists already: create it only once, at its first start")]
+    ClusterExists,
+    /// A call timed out because this node takes no part in a cluster. The text has the cause and the remedy.
+    #[error("{0}")]
+    Waiting(String),
 }
 
 /// Why a node stopped: its replica of a shard would have diverged from the other replicas. Keep its data

@@ -22,6 +22,7 @@ use serde::{Deserialize, Serialize};
 
 use self::{leader::Leader, quiesce::Clock};
 use crate::{
+    Error,
     directory::{Directory, Table},
     export::Export,
     id::{CallId, DIRECTORY, GroupId, Member},
@@ -71,6 +72,8 @@ pub(crate) enum Command {
     Forget(Vec<CallId>),
     /// The response to [`Event::WantsSnapshot`]: it is this group's turn.
     Snapshot,
+    /// For the directory: this initial member may create a new cluster.
+    NewCluster,
 }
 
 pub(crate) enum Event {
@@ -84,6 +87,8 @@ pub(crate) enum Event {
     Export(Export),
     /// A snapshot is due, and the group waits for its turn.
     WantsSnapshot,
+    /// [`Command::NewCluster`] is durable, or was rejected.
+    NewCluster(Result<(), Error>),
     /// The replica cannot apply its log, so the node must stop.
     Broken(Unreadable),
 }
@@ -153,6 +158,7 @@ impl Group {
             Input::Submit { command: Command::View(view), .. } => self.on_view(view),
             Input::Submit { command: Command::Forget(oldest), .. } => self.propose(&Entry::Forget(oldest)),
             Input::Submit { command: Command::Snapshot, .. } => self.on_snapshot_turn(out)?,
+            Input::Submit { command: Command::NewCluster, .. } => self.request_cluster(out)?,
             Input::Wake => {
                 self.wake_leader(out)?;
                 self.append_proposed();

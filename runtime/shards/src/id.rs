@@ -26,6 +26,9 @@ impl Member {
     /// The highest node id. The upper half of a Raft id holds the generation.
     pub(crate) const NODE_MAX: u64 = u32::MAX as u64;
 
+    /// No replica has this id.
+    pub(crate) const NONE: Self = Self { node: NodeId(Self::NODE_MAX), generation: u32::MAX };
+
     pub(crate) const fn founder(node: NodeId) -> Self {
         Self { node, generation: 0 }
     }

@@ -2,8 +2,9 @@
 //! module to run it with your own driver, or to test your [`Part`](crate::Part) in a [`Lab`] or in
 //! `quorate-sim`.
 //!
-//! Create a [`Node`] from a [`Config`] with [`Durable::recover`]. Each [`Command`] results in one
-//! [`Event::Done`]. Connect to the nodes in [`Node::addresses`]. Messages and records take up to 3 MiB.
+//! Create a [`Node`] from a [`Config`] with [`Durable::recover`]. A new cluster needs [`Command::new_cluster`]
+//! once. Each [`Command`] results in one [`Event::Done`]. Connect to the nodes in [`Node::addresses`]. Messages and
+//! records take up to 3 MiB.
 
 mod calls;
 mod catch_up;
@@ -11,6 +12,7 @@ mod command;
 mod config;
 mod disk;
 mod exports;
+mod founding;
 mod message;
 mod node;
 mod peers;

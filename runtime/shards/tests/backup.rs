@@ -144,7 +144,7 @@ fn restored(file: &[u8], nodes: u64) -> Cluster {
         cluster.lab.replace_disk(NodeId(id), disk);
         cluster.start(id);
     }
-    cluster.run_millis(3_000);
+    cluster.run_millis(5_000);
     cluster
 }
 

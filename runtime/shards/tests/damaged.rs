@@ -27,6 +27,7 @@ impl Stopped {
 
         // A segment ends long before the next checkpoint is due only if the state is large.
         let nodes = [1, 2, 3].map(|id| cluster.start(id, &addresses));
+        block_on(nodes[0].new_cluster()).unwrap();
         block_on(nodes[2].transact((1..1_000).map(|account| (account, 1 << 60)))).unwrap();
         stop(&nodes);
 

@@ -23,12 +23,13 @@ impl Cluster {
         Self::with(nodes, |settings| settings.layout = layout)
     }
 
-    /// Starts the nodes 1 to `initial_members`, and runs them until they have elected their leaders.
+    /// Creates a cluster of the nodes 1 to `initial_members`, and runs them until they have elected their leaders.
     pub(crate) fn with(initial_members: u64, edit: impl FnOnce(&mut Settings)) -> Self {
         let mut cluster = Self::unstarted(initial_members, edit);
         for id in 1..=initial_members {
             cluster.start(id);
         }
+        cluster.create();
         cluster.run_millis(8_000);
         cluster
     }
@@ -43,6 +44,11 @@ impl Cluster {
         let mut config = Config::new::<Bank>(NodeId(id), (1..=self.initial_members).map(NodeId));
         config.settings = self.settings.clone();
         self.lab.start(NodeId(id), config).unwrap();
+    }
+
+    /// Asks node 1 for a new cluster.
+    pub(crate) fn create(&mut self) {
+        self.call(1, Command::new_cluster()).unwrap();
     }
 
     pub(crate) fn run_millis(&mut self, millis: u64) {

@@ -7,6 +7,7 @@ mod baseline;
 mod calls;
 mod cluster;
 mod damaged;
+mod founding;
 mod lab;
 mod misread;
 mod nodes;

@@ -64,6 +64,7 @@ fn start() -> Cluster {
     let mut config = Config::new::<Till>(NodeId(1), [NodeId(1)]);
     config.settings.layout = Layout::Hash(1);
     cluster.lab.start(NodeId(1), config).unwrap();
+    cluster.create();
     cluster.run_millis(8_000);
     cluster
 }

@@ -43,6 +43,12 @@ fn start(config: Config) -> Shards<Bank> {
     Shards::start(config).unwrap()
 }
 
+fn create<const N: usize>(configs: [Config; N]) -> [Shards<Bank>; N] {
+    let nodes = configs.map(start);
+    block_on(nodes[0].new_cluster()).unwrap();
+    nodes
+}
+
 fn start_from(file: &[u8], config: Config) -> Result<Shards<Bank>, StartError> {
     Shards::start_from(Backup::read_from(file)?, config)
 }
@@ -87,7 +93,7 @@ fn assert_consistent(accounts: &[(u64, i64)]) {
 #[test]
 fn a_busy_cluster_is_scanned_backed_up_and_rescued() {
     let data = tempfile::tempdir().unwrap();
-    let old = configs::<3>(&data.path().join("old")).map(start);
+    let old = create(configs::<3>(&data.path().join("old")));
     block_on(old[0].transact((0..40).map(|account| (account, 1_000)))).unwrap();
     block_on(old[0].split(20)).unwrap();
 
@@ -146,7 +152,7 @@ fn a_rescue_rejects_a_directory_that_has_replaced_a_lost_one() {
     let data = tempfile::tempdir().unwrap();
     let addresses = free_addresses::<3>();
     let config = |disk: &str, id| config(&data.path().join(disk), id, &addresses);
-    let old = [1, 2].map(|id| start(config("old", id)));
+    let old = create([1, 2, 3].map(|id| config("old", id)));
     block_on(old[0].write(0, 1)).unwrap();
     stop(&old);
     stop([&start(config("new", 2))]);
@@ -200,6 +206,7 @@ fn a_backup_ends_when_its_future_is_dropped() {
     let data = tempfile::tempdir().unwrap();
     let [config] = configs(data.path());
     let node = Shards::<Counted>::start(config).unwrap();
+    block_on(node.new_cluster()).unwrap();
     let has_clones = || Arc::strong_count(&CLONES) > 1;
 
     // Drops a backup once it has cloned the state. Returns `false` if the backup has completed first.
@@ -255,7 +262,7 @@ fn a_restore_overwrites_nothing_and_a_failed_one_starts_no_node() {
     let data = tempfile::tempdir().unwrap();
     let [old] = configs(&data.path().join("old"));
     let [new] = configs(&data.path().join("new"));
-    let node = start(old.clone());
+    let [node] = create([old.clone()]);
     block_on(node.write(100, 7)).unwrap();
     let file = backup(&node);
     stop([&node]);
@@ -292,7 +299,7 @@ fn nodes_of_the_old_cluster_or_of_another_backup_are_rejected() {
     let data = tempfile::tempdir().unwrap();
     let addresses = free_addresses::<3>();
     let config = |cluster: &str, id| config(&data.path().join(cluster), id, &addresses);
-    let old = [1, 2, 3].map(|id| start(config("old", id)));
+    let old = create([1, 2, 3].map(|id| config("old", id)));
     let files = [backup(&old[0]), backup(&old[0])];
     stop(&old);
     let mut impatient = config("new", 1);
@@ -301,7 +308,7 @@ fn nodes_of_the_old_cluster_or_of_another_backup_are_rejected() {
 
     for stranger in [start(config("old", 2)), start_from(&files[1], config("other", 3)).unwrap()] {
         let mut results = (0..300).map(|_| block_on(new.read(0, ())));
-        let result = results.find(|result| *result != Err(Error::Unavailable));
+        let result = results.find(|result| !matches!(result, Err(Error::Unavailable | Error::Waiting(_))));
         assert!(matches!(result, Some(Err(Error::OtherCluster(2 | 3)))), "{result:?}");
         stop([&stranger]);
     }
@@ -350,17 +357,16 @@ fn the_status_names_the_node_that_a_change_waits_for() {
 #[test]
 fn the_status_names_the_nodes_that_a_split_or_the_bootstrap_waits_for() {
     let mut cluster = Cluster::unstarted(5, |settings| settings.layout = Layout::Ranges);
-    for id in 1..=2 {
+    for id in 1..=4 {
         cluster.start(id);
     }
 
+    cluster.create();
     cluster.run_millis(2_000);
-    let expected = "the bootstrap of the cluster waits for the unreachable nodes [3, 4, 5]";
+    let expected = "the bootstrap of the cluster waits for the unreachable nodes [5]";
     assert_eq!(cluster.status(1).pending[0].to_string(), expected);
-    for id in 3..=5 {
-        cluster.start(id);
-    }
 
+    cluster.start(5);
     cluster.settle(1);
     let mut lost = cluster.status(1).parts[0].nodes[..2].to_vec();
     lost.sort_unstable();
@@ -399,6 +405,7 @@ fn every_node_reports_sizes_leaders_metrics_and_blocked_changes() {
         config.settings.copies = 1;
         start(config)
     });
+    block_on(nodes[0].new_cluster()).unwrap();
     block_on(nodes[0].transact((0..500).map(|account| (account, 1)))).unwrap();
     let [one, two] = [0, 1].map(|slot| block_on(nodes[slot].part_status(1)).unwrap());
     assert_eq!(one.leader, Some(one.nodes[0]));

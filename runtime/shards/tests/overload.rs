@@ -5,7 +5,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use quorate_shards::{
     Layout, Part, SnapshotReader, SnapshotWriter, StateMachine, Unreadable,
-    machine::{Command, Config, Event, Lab, Message, Node, NodeId, Tag},
+    machine::{Command, Config, Event, Image, Lab, Message, Node, NodeId, Tag},
 };
 use quorate_sim::{
     depth,
@@ -54,7 +54,11 @@ impl Workload for Calls {
     fn start(&mut self, lab: &mut Lab<Node>, id: NodeId) {
         let mut config = Config::new::<Sink>(id, IDS);
         config.settings.layout = Layout::Hash(if depth::is_full() { 64 } else { 6 });
+        let is_first_start = lab.disk(id).is_none_or(|disk| *disk == Image::default());
         lab.start(id, config).unwrap();
+        if is_first_start && id == IDS[0] {
+            lab.submit(id, Command::new_cluster());
+        }
     }
 
     fn write(&mut self, lab: &mut Lab<Node>, id: NodeId, nth: usize, payload: Bytes) -> Option<Tag> {
@@ -124,7 +128,9 @@ fn begin_large_call(bytes_per_second: usize) -> (Lab<Node>, NarrowLinks<Message>
         config.settings.layout = Layout::Hash(1);
         lab.start(id, config).unwrap();
     }
+    lab.submit(IDS[0], Command::new_cluster());
     lab.run(8 * SECOND);
+    lab.take_events();
     let leader = NodeId(lab.node(IDS[0]).unwrap().status().parts[0].leader.unwrap());
 
     let size_of = |message: &Message| postcard::to_allocvec(message).unwrap().len();

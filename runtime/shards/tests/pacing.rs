@@ -60,12 +60,18 @@ fn start(lab: &mut Lab<Node>, id: u64) {
     lab.start(NodeId(id), config).unwrap();
 }
 
+fn create_cluster(lab: &mut Lab<Node>) {
+    lab.submit(NodeId(1), Command::new_cluster());
+    lab.run(Duration::from_secs(6));
+    lab.take_events();
+}
+
 fn cluster() -> Lab<Node> {
     let mut lab = Lab::new();
     for id in 1..=3 {
         start(&mut lab, id);
     }
-    lab.run(Duration::from_secs(6));
+    create_cluster(&mut lab);
     lab
 }
 
@@ -195,7 +201,7 @@ pub(crate) fn the_link_to_a_returning_node_is_not_idle_while_shards_wait_for_the
     for id in 1..=3 {
         start(&mut lab, id);
     }
-    lab.run(Duration::from_secs(6));
+    create_cluster(&mut lab);
 
     lab.crash(NodeId(3));
     lab.run(Duration::from_secs(4));
@@ -289,7 +295,7 @@ fn cluster_with_a_distant_node() -> (Lab<Node>, Vec<u64>) {
         start_with_tiny_chunks(&mut lab, id);
     }
 
-    lab.run(Duration::from_secs(6));
+    create_cluster(&mut lab);
     let node = lab.node(NodeId(1)).unwrap();
     let shards = node.status().parts;
     let led = shards.iter().filter(|shard| shard.nodes[0] == 1).take(3);

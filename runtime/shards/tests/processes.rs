@@ -30,14 +30,14 @@ const FUNDS: i64 = 1_000_000_000;
 fn main() -> ExitCode {
     run_if_child("accounts", |arguments| {
         let (id, config) = config(arguments, 16);
-        accounts::serve(id, config)
+        accounts::serve(id, config, id == 1)
     });
     run_if_child("main of accounts", |_| accounts::main());
     run_if_child("one of three", node);
     #[cfg(unix)]
     run_if_child("one of five", minority::node);
     run_tests!([
-        test("the_example_does_not_restart_without_its_data", the_example_does_not_restart_without_its_data),
+        test("the_example_rejects_an_unknown_option", the_example_rejects_an_unknown_option),
         test("a_burst_into_the_example_succeeds", a_burst_into_the_example_succeeds),
         test(
             "transfers_stay_durable_and_atomic_when_nodes_are_killed",
@@ -62,15 +62,13 @@ fn config(arguments: &[&str], shards: u32) -> (u64, Config) {
     (id, config)
 }
 
-fn the_example_does_not_restart_without_its_data() {
+fn the_example_rejects_an_unknown_option() {
     let directory = tempfile::tempdir().unwrap();
-    for (option, words) in [("--no-bootstrap", "is missing or empty"), ("--no-boostrap", "the only option")] {
-        let mut command = child("main of accounts");
-        let output = command.args(["1", option]).current_dir(&directory).output().unwrap();
+    let mut command = child("main of accounts");
+    let output = command.args(["1", "--no-bootstrap"]).current_dir(&directory).output().unwrap();
 
-        assert!(!output.status.success());
-        assert!(String::from_utf8_lossy(&output.stderr).contains(words), "{output:?}");
-    }
+    assert!(!output.status.success());
+    assert!(String::from_utf8_lossy(&output.stderr).contains("the only option"), "{output:?}");
     assert!(!directory.path().join("quorate-data").exists());
 }
 
@@ -100,6 +98,7 @@ fn transfers_stay_durable_and_atomic_when_nodes_are_killed() {
     let addresses = free_addresses::<3>();
     let start = |slot: usize| start_node("one of three", slot as u64 + 1, directory.path(), &addresses);
     let mut nodes = [0, 1, 2].map(start);
+    assert_eq!(nodes[0].ask("new cluster"), "0");
     let mut seen = add_to_all(&nodes[0], FUNDS);
 
     // The total stays the same, and the shared account only grows.
@@ -141,8 +140,8 @@ fn add_to_all(node: &Process, amount: i64) -> Vec<i64> {
     node.ask(&amount.to_string()).split(' ').map(|balance| balance.parse().unwrap()).collect()
 }
 
-/// Runs a node that keeps transferring money to account 0. Each line of its input is an amount to add to all
-/// accounts. It exits at the end of its input.
+/// Runs a node that keeps transferring money to account 0. Each line of its input is `new cluster`, or an amount
+/// to add to all accounts. It exits at the end of its input.
 fn node(arguments: &[&str]) {
     let (id, mut config) = config(arguments, 16);
     config.settings.snapshot_log_bytes_min = 2_000;
@@ -155,7 +154,14 @@ fn node(arguments: &[&str]) {
         }
     });
     for line in std::io::stdin().lines() {
-        let amount = line.unwrap().parse().unwrap();
+        let line = line.unwrap();
+        if line == "new cluster" {
+            block_on(node.new_cluster()).unwrap();
+            println!("0");
+            continue;
+        }
+
+        let amount = line.parse().unwrap();
         let balances = block_on(node.transact((0..4).map(|account| (account, amount)))).unwrap();
         println!("{}", balances.iter().map(i64::to_string).collect::<Vec<_>>().join(" "));
     }

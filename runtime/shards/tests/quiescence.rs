@@ -66,6 +66,8 @@ fn traffic_is_capped_while_thousands_of_groups_cannot_quiesce() {
         for id in 1..=2 {
             cluster.start(id);
         }
+        cluster.create();
+
         // Thousands of elections are slow, so the quick tier only waits until the groups exist.
         for _ in 0..800 {
             if !is_full() && cluster.status(1).parts.len() >= parts as usize {
@@ -78,4 +80,16 @@ fn traffic_is_capped_while_thousands_of_groups_cannot_quiesce() {
     });
     assert!(few > 2_000, "only {few} bytes");
     assert!(many < few * 3 / 2, "{many} bytes against {few}");
+}
+
+#[test]
+fn a_node_that_waits_to_be_added_does_not_keep_the_directory_awake() {
+    let mut cluster = Cluster::new(3, Layout::Hash(1));
+    cluster.start(4);
+    cluster.run_millis(3_000);
+    cluster.lab.lose(|_, _, message| {
+        assert!(!format!("{message:?}").contains("Append"), "{message:?}");
+        false
+    });
+    cluster.run_millis(3_000);
 }

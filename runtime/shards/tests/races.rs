@@ -73,13 +73,14 @@ pub(crate) fn a_write_that_is_retried_after_a_split_is_applied_once() {
 
 #[test]
 pub(crate) fn a_split_continues_from_a_replica_with_a_different_encoding() {
-    let mut cluster = Cluster::new(0, Layout::Ranges);
+    let mut cluster = Cluster::unstarted(3, |_| {});
     for id in (1..=3).map(NodeId) {
         let mut config = Config::new::<Lists>(id, (1..=3).map(NodeId));
         config.settings.layout = Layout::Ranges;
         config.settings.piece_bytes = 4;
         cluster.lab.start(id, config).unwrap();
     }
+    cluster.create();
 
     cluster.submit(1, Command::transact::<Lists>((1..50).map(|key| (key, Change::Append(7)))));
     cluster.run_millis(8_000);

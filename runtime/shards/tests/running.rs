@@ -25,7 +25,9 @@ fn a_cluster_grows_from_one_node_and_outlives_it() {
     let join = |id: u8| start(Config::joining("bank", id.into(), data(id), [listed(1), listed(id)]).unwrap());
     block_on(async {
         let first = start(Config::new("bank", 1, data(1), [listed(1)]).unwrap());
+        first.new_cluster().await.unwrap();
         assert_eq!(first.write(1, 10).await, Ok(10));
+        assert_eq!(first.new_cluster().await, Err(Error::ClusterExists));
         first.split(100).await.unwrap();
         assert_eq!(first.part_of(99).await, Ok(1));
         assert_eq!(first.part_of(100).await, Ok(2));
@@ -53,10 +55,47 @@ fn a_cluster_grows_from_one_node_and_outlives_it() {
 }
 
 #[test]
+fn a_call_on_a_node_without_a_cluster_names_the_remedy() {
+    let directory = tempfile::tempdir().unwrap();
+    let [address] = free_addresses();
+    let mut config = Config::new("bank", 1, directory.path(), [(1, address.as_str())]).unwrap();
+    config.settings.call_timeout = Duration::from_millis(50);
+    let node = Shards::<Bank>::start(config).unwrap();
+
+    let error = block_on(node.write(1, 1)).unwrap_err();
+    assert!(matches!(&error, Error::Waiting(why) if why.contains("call new_cluster")), "{error}");
+    block_on(node.stop()).unwrap();
+}
+
+#[test]
+fn a_node_with_a_wrong_path_stops_and_returns_with_the_right_one() {
+    let directory = tempfile::tempdir().unwrap();
+    let addresses = free_addresses::<3>();
+    let start = |id: u64, path: &str| {
+        let nodes = (1..).zip(addresses.iter().map(String::as_str));
+        start(Config::new("bank", id, directory.path().join(format!("{path}-{id}")), nodes).unwrap())
+    };
+    let [one, two, three] = [1, 2, 3].map(|id| start(id, "right"));
+    block_on(one.new_cluster()).unwrap();
+    assert_eq!(block_on(three.write(1, 1)), Ok(1));
+    block_on(three.stop()).unwrap();
+
+    let ended = block_on(start(3, "wrong").ended());
+    assert!(ended.to_string().contains("is not the data directory"), "{ended}");
+
+    let three = start(3, "right");
+    assert_eq!(block_on(three.write(1, 1)), Ok(2));
+    for node in [one, two, three] {
+        block_on(node.stop()).unwrap();
+    }
+}
+
+#[test]
 fn a_panic_ends_the_node_with_its_message() {
     let directory = tempfile::tempdir().unwrap();
     let [address] = free_addresses();
     let node = start(Config::new("bank", 1, directory.path(), [(1, address.as_str())]).unwrap());
+    block_on(node.new_cluster()).unwrap();
     assert_eq!(block_on(node.write(POISON, 1)), Err(Error::Unknown));
     assert!(matches!(block_on(node.ended()), Ended::Broken(why) if why.to_string().contains("poison")));
 }
@@ -83,6 +122,7 @@ fn a_joining_node_that_is_configured_as_an_initial_member_is_reported() {
     let nodes = [(1, one.as_str()), (2, two.as_str())];
     let first = start(Config::new("bank", 1, directory.path().join("1"), [nodes[0]]).unwrap());
     let second = start(Config::new("bank", 2, directory.path().join("2"), nodes).unwrap());
+    block_on(first.new_cluster()).unwrap();
     block_on(first.add(2, two.parse().unwrap())).unwrap();
     assert_eq!(block_on(sendable(first.settled())), Err(Error::OtherCluster(2)));
     assert_eq!(block_on(sendable(first.transact([(1, 1)]))), Ok(vec![1]));
@@ -95,6 +135,42 @@ fn a_joining_node_that_is_configured_as_an_initial_member_is_reported() {
 /// Compiles only for futures that `tokio::spawn` can move.
 fn sendable<F: Send>(future: F) -> F {
     future
+}
+
+#[test]
+fn a_node_from_an_old_copy_stops_and_can_only_be_rescued() {
+    let directory = tempfile::tempdir().unwrap();
+    let addresses = free_addresses::<2>();
+    let path = |name: &str| directory.path().join(name);
+    let config = |id: u64, name: &str| {
+        Config::new("bank", id, path(name), (1..).zip(addresses.iter().map(String::as_str))).unwrap()
+    };
+    let run = |is_new: bool| {
+        let nodes = [start(config(1, "one")), start(config(2, "two"))];
+        if is_new {
+            block_on(nodes[0].new_cluster()).unwrap();
+        }
+        block_on(nodes[0].write(1, 1)).unwrap();
+        for node in nodes {
+            block_on(node.stop()).unwrap();
+        }
+    };
+
+    run(true);
+    copy_directory(&path("two"), &path("copy"));
+    // A node reports its records at the latest when it starts again.
+    run(false);
+    run(false);
+
+    let witness = start(config(1, "one"));
+    let ended = block_on(start(config(2, "copy")).ended());
+    assert!(ended.to_string().contains("is an old copy"), "{ended}");
+    block_on(witness.stop()).unwrap();
+
+    let error = Shards::<Bank>::start(config(2, "copy")).unwrap_err();
+    assert_eq!(error.to_string(), ended.to_string());
+    Rescue::from_directories::<Bank>([path("copy")]).unwrap();
+    run(false);
 }
 
 /// Which side of a conflict stops depends on the terms. The restarts give the older copies the later ones.
@@ -121,6 +197,10 @@ fn a_node_does_not_start_again_after_a_conflict() {
         }
     };
 
+    let first = start(config(3));
+    block_on(first.new_cluster()).unwrap();
+    block_on(first.stop()).unwrap();
+
     run(&[3, 1, 2], 1);
     for id in [1, 2] {
         copy_directory(&data(id), &copy(id));
@@ -131,6 +211,8 @@ fn a_node_does_not_start_again_after_a_conflict() {
         fs::remove_dir_all(data(id)).unwrap();
         fs::rename(copy(id), data(id)).unwrap();
     }
+    // Otherwise the copies would stop before there is a conflict.
+    fs::remove_file(data(3).join("MARKS")).unwrap();
     for _ in 0..4 {
         run(&[1, 2], 1);
     }

@@ -24,7 +24,7 @@ pub struct Pending {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Operation {
-    /// The nodes elect the first leader of the directory, or this node waits to receive it.
+    /// The cluster has not been created, its directory has no first leader, or this node waits to receive it.
     Bootstrap,
     /// The node with this id is being added.
     Add(u64),
@@ -51,6 +51,13 @@ struct PendingMove {
     /// The shard's placement during the move.
     placement: Placement,
     needs: Needs,
+}
+
+impl Pending {
+    /// A new cluster needs all its initial members.
+    pub(crate) fn first_start(unreachable: BTreeSet<NodeId>) -> Self {
+        Needs { unreachable, ..Needs::default() }.into_pending(Operation::Bootstrap)
+    }
 }
 
 impl Table {

@@ -133,11 +133,12 @@ impl Group {
 
     /// Heartbeats and their responses do not wake a replica: [`Message::Rest`] may overtake the last ones.
     /// But a replica that lacks entries needs its clock, because Raft waits a little before it reports that.
+    /// A node that waits to be added keeps asking for identities, which needs no clock either.
     pub(super) fn resume_for(&mut self, message: &quorate_raft::Message) {
         let wakes = if let Body::Append { prev, entries, .. } = &message.body {
             !entries.is_empty() || (self.is_quiescent() && prev.index > self.raft.status().last.index)
         } else {
-            !matches!(message.body, Body::Appended { .. })
+            !matches!(message.body, Body::Appended { .. } | Body::Hello(_))
         };
         if wakes {
             self.clock.resume();

@@ -1,13 +1,13 @@
 //! What a node stores: the records of all its groups in one write-ahead log, so that they share each sync.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, mem};
 
 use quorate_machine::{Durable as _, NodeId};
 use quorate_raft::RaftNode;
 use serde::{Deserialize, Serialize};
 
 use super::RecoverError;
-use crate::id::GroupId;
+use crate::id::{DIRECTORY, GroupId};
 
 /// A record for the node's write-ahead log (WAL).
 #[derive(Clone, Debug, PartialEq, Hash, Serialize, Deserialize)]
@@ -29,6 +29,10 @@ pub(super) enum Stored {
         group: GroupId,
         generation: u32,
     },
+    /// All replicas so far are from a backup, and wait until their new cluster exists.
+    Restored,
+    /// They replace the empty replica of the directory, whose identity stays.
+    Founded,
 }
 
 /// The state from which a node recovers: the result of folding all its records.
@@ -36,6 +40,8 @@ pub(super) enum Stored {
 pub struct Image {
     pub(super) starts: u64,
     pub(super) replicas: BTreeMap<GroupId, Replica>,
+    /// The replicas from a backup, until their new cluster exists.
+    pub(super) restored: BTreeMap<GroupId, Replica>,
     /// The generation of the latest deleted replica of each group.
     pub(super) deleted: BTreeMap<GroupId, u32>,
 }
@@ -62,6 +68,13 @@ impl Image {
             Stored::Deleted { group, generation } => {
                 self.replicas.remove(&group);
                 self.deleted.insert(group, generation);
+            }
+            Stored::Restored => self.restored = mem::take(&mut self.replicas),
+            Stored::Founded => {
+                let empty = self.replicas.remove(&DIRECTORY).ok_or(RecoverError::NoPart(DIRECTORY))?;
+                self.replicas = mem::take(&mut self.restored);
+                let directory = self.replicas.get_mut(&DIRECTORY).ok_or(RecoverError::NoPart(DIRECTORY))?;
+                directory.log.identity = empty.log.identity;
             }
         }
         Ok(())

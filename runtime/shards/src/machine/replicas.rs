@@ -3,11 +3,11 @@
 use std::sync::Arc;
 
 use quorate_machine::{Durable as _, NodeId, OutboxOf, Seed};
-use quorate_raft::Builder;
+use quorate_raft::{Builder, identity::ClusterId};
 
 use super::{
     Node, Record, RecoverError,
-    record::Stored,
+    record::{Replica, Stored},
     view::{Health, View},
 };
 use crate::{
@@ -75,28 +75,54 @@ impl Node {
         founders: Vec<NodeId>,
         out: &mut OutboxOf<Self>,
     ) {
-        match self.open(group, generation, founders.clone(), quorate_raft::Image::default()) {
+        let empty = Replica { generation, founders: founders.clone(), log: quorate_raft::Image::default() };
+        match self.open(group, empty) {
             Ok(()) => out.note(Record(Stored::Created { group, generation, founders })),
             Err(why) => self.fail(group, why.into(), out),
         }
     }
 
     /// Starts a replica from its log.
-    pub(super) fn open(
-        &mut self,
-        group: GroupId,
-        generation: u32,
-        founders: Vec<NodeId>,
-        log: quorate_raft::Image,
-    ) -> Result<(), RecoverError> {
-        let config = self.view.config.raft(Member { node: self.id, generation }, &founders)?;
+    pub(super) fn open(&mut self, group: GroupId, replica: Replica) -> Result<(), RecoverError> {
+        let Replica { generation, founders, log } = replica;
+        let member = Member { node: self.id, generation };
+        let builder = if group == DIRECTORY {
+            self.view.config.raft(member, &founders)?.into()
+        } else {
+            self.within_directory(member, &founders)?
+        };
+
         let now = self.throttle.at(self.clock.latest());
         let seed = Seed::from_parts(self.rng.draw(), self.started_unix_nanos);
-        let mut raft = Builder::from(config).start(log, seed, now)?;
+        let mut raft = builder.start(log, seed, now)?;
         if self.expects_checkpoints {
             raft.expect_checkpoints();
         }
         self.groups.insert(group, Group::new(group, founders, raft, Arc::clone(&self.view), now));
         Ok(())
+    }
+
+    /// The settings of a shard's replica. It belongs to the directory's cluster, and names the same WALs, so it needs
+    /// no first start with all its initial members.
+    ///
+    /// The directory's latest membership is as good as that of the entry which has created the shard. A node gets
+    /// shards only once it votes there. From then on its WAL is fixed, until it is removed permanently.
+    fn within_directory(&self, member: Member, founders: &[NodeId]) -> Result<Builder, RecoverError> {
+        let config = &self.view.config;
+        let directory = &self.groups.get(&DIRECTORY).ok_or(RecoverError::NoPart(DIRECTORY))?.raft;
+        if directory.identity().cluster == ClusterId::ZERO {
+            return Ok(Builder::from(config.raft(member, founders)?).without_wal_ids());
+        }
+
+        // A node is removed only after all its shards have committed a membership without it. This replica then gets
+        // the membership from its leader, as one that a move adds does.
+        let are_all_named = founders.iter().all(|node| directory.members().wal(*node).is_some());
+        let listed = if are_all_named { founders } else { &[Member::NONE.in_raft()] };
+
+        let mut parent = directory.identity().clone();
+        parent.own.node = member.in_raft();
+        let builder = Builder::from(config.raft(member, listed)?).within(&parent, directory.members());
+        builder
+            .map_err(|_| RecoverError::Config("a shard's initial members must be members of the directory"))
     }
 }

@@ -1,12 +1,15 @@
 //! The records of a node whose cluster starts from a backup. The log of each group starts with a snapshot.
 
-use std::{io::Read, sync::Arc};
+use std::{collections::BTreeMap, io::Read, sync::Arc};
 
 use bytes::Bytes;
 use quorate_raft::{Index, LogId, Term};
 use quorate_replica::{StateMachine, Unreadable, snapshot_records};
 
-use super::{Config, Image, Record, RecoverError, record::Stored};
+use super::{
+    Config, Image, Record, RecoverError,
+    record::{Replica, Stored},
+};
 use crate::{
     Backup, BackupError, Layout, Part, Settings,
     backup::Shard,
@@ -23,7 +26,8 @@ const SNAPSHOT_ENTRY: LogId = LogId { term: Term(1), index: Index(1) };
 ///
 /// Passes the first records of an initial member of a new cluster to `write`. Start the node only if this
 /// succeeds and all of them are durable. Returns a fingerprint of the backup and the placement of its shards.
-/// Nodes with different fingerprints, and the nodes of the old cluster, must never exchange messages.
+/// Nodes with different fingerprints, and the nodes of the old cluster, must never exchange messages. The new
+/// cluster starts once all its initial members run, and needs no [command](super::Command::new_cluster).
 ///
 /// # Errors
 /// If `config` is not valid for an initial member, the backup cannot be read or was partly read before, or
@@ -65,6 +69,7 @@ pub fn restore<S: Part>(
     let fingerprint = encode(&(backup.digest(), &table)).to_vec();
     let all_nodes = config.nodes.keys().copied().collect();
     write_group(DIRECTORY, all_nodes, Box::new(Directory(Arc::new(table))), None)?;
+    write(Record(Stored::Restored)).map_err(BackupError::Write)?;
     Ok(fingerprint)
 }
 
@@ -98,18 +103,36 @@ fn initial_records(
     let snapshot = replicated.snapshot()?;
     let chunks =
         snapshot.chunks(config.settings.piece_bytes).map(|chunk| snapshot.slice_ref(chunk)).collect();
+    Ok(records_of_snapshot(group, founders, chunks))
+}
 
+/// Writes the records of restored replicas that have not started.
+pub(super) fn checkpoint(restored: &BTreeMap<GroupId, Replica>, record: &mut dyn FnMut(Record)) {
+    if restored.is_empty() {
+        return;
+    }
+
+    for (&group, Replica { founders, log, .. }) in restored {
+        let chunks = log.snapshot.as_ref().map(|snapshot| snapshot.parts().to_vec()).unwrap_or_default();
+        for stored in records_of_snapshot(group, founders.clone(), chunks) {
+            record(Record(stored));
+        }
+    }
+    record(Record(Stored::Restored));
+}
+
+fn records_of_snapshot(group: GroupId, founders: Vec<super::NodeId>, chunks: Vec<Bytes>) -> Vec<Stored> {
     let vote = quorate_raft::Record::Vote { term: SNAPSHOT_ENTRY.term, vote: None };
     let mut records = vec![Stored::Created { group, generation: 0, founders }, Stored::Raft(group, vote)];
     for record in snapshot_records(SNAPSHOT_ENTRY, chunks) {
         records.push(Stored::Raft(group, record));
     }
-    Ok(records)
+    records
 }
 
 impl Image {
     /// The Raft log of each replica.
     pub(crate) fn into_logs(self) -> impl Iterator<Item = (GroupId, quorate_raft::Image)> {
-        self.replicas.into_iter().map(|(group, replica)| (group, replica.log))
+        self.replicas.into_iter().chain(self.restored).map(|(group, replica)| (group, replica.log))
     }
 }

@@ -85,9 +85,18 @@ impl Node {
             unreachable: unreachable.map(|node| node.0).collect(),
             parts: shards.collect(),
             is_settled: self.is_settled(),
-            pending: table.pending(&Vec::from_iter(self.known_members()), &|node| self.view.reaches(node)),
+            pending: self.pending(),
             waiting: self.calls.len(),
         }
+    }
+
+    fn pending(&self) -> Vec<Pending> {
+        let mut members = self.known_members();
+        if members.contains(&self.id) && !self.is_admitted() {
+            members.retain(|node| !self.view.reaches(*node));
+            return vec![Pending::first_start(members)];
+        }
+        self.view.table.pending(&Vec::from_iter(members), &|node| self.view.reaches(node))
     }
 
     /// The id of the shard that owns this key, as far as this node knows.

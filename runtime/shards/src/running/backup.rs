@@ -120,7 +120,8 @@ impl<S: Part> Shards<S> {
     ///
     /// Start all initial members with the same backup, list of nodes and [`copies`](crate::Settings::copies):
     /// they reject each other otherwise, as they reject the nodes of the old cluster. The number of nodes may
-    /// differ from that of the old cluster. The layout comes from the backup.
+    /// differ from that of the old cluster. The layout comes from the backup. The cluster starts once all of them
+    /// run, without [`new_cluster`](Self::new_cluster).
     ///
     /// Once this has returned a node, use [`start`](Self::start). After an error or a crash, call this again;
     /// [`BackupError::NotNew`] then means that the restore was complete. If you restore one backup twice,

@@ -26,7 +26,7 @@ pub struct Config {
 }
 
 impl Config {
-    /// Configures node `id`, one of the initial members that bootstrap a cluster. `nodes` has their ids and
+    /// Configures node `id`, one of the initial members of a cluster. `nodes` has their ids and
     /// addresses, and is the same on all of them. Addresses other than loopback need
     /// [`certificates`](Self::certificates). The directory `data` is created if it does not exist, and
     /// belongs to this node alone.

@@ -19,6 +19,9 @@ pub(super) struct Events {
     before: Option<Status>,
     next_comparison_at: Time,
     next_warning_at: Time,
+    /// What the node waited for at the previous comparison, and when to log that again.
+    waiting: Option<String>,
+    next_reminder_at: Time,
 }
 
 impl Events {
@@ -35,6 +38,7 @@ impl Events {
             return;
         };
 
+        self.warn_of_waiting(now, id, node.waiting());
         compare_nodes(id, &before, &status);
         compare_shards(id, &before, &status);
         if status.is_settled && !before.is_settled {
@@ -45,6 +49,18 @@ impl Events {
             self.next_warning_at = now + REMIND_EVERY;
         }
         self.before = Some(status);
+    }
+
+    fn warn_of_waiting(&mut self, now: Time, node: u64, waiting: Option<String>) {
+        if waiting == self.waiting && now < self.next_reminder_at {
+            return;
+        }
+
+        if let Some(reason) = &waiting {
+            warn!(node, "{reason}");
+        }
+        self.waiting = waiting;
+        self.next_reminder_at = now + REMIND_EVERY;
     }
 }
 

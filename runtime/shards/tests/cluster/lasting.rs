@@ -129,7 +129,11 @@ impl Scenario {
         match request {
             Request::Read(key) => is_served(key),
             Request::Transact(changes) => changes.iter().all(|(key, _)| is_served(key)),
-            Request::Split(_) | Request::Add(_) | Request::Remove(_) | Request::HandOver => true,
+            Request::Split(_)
+            | Request::Add(_)
+            | Request::Remove(_)
+            | Request::HandOver
+            | Request::NewCluster => true,
         }
     }
 }

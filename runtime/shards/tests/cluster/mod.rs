@@ -61,6 +61,11 @@ impl Subject for Cluster {
         if let Event::Done { tag, .. } = event { Some(*tag) } else { None }
     }
 
+    /// Nodes do not report their leaders, but only a leader gives a call a reply.
+    fn is_leader_event(&self, event: &Event) -> bool {
+        matches!(event, Event::Done { result: Ok(replies), .. } if !replies.is_empty())
+    }
+
     fn encode(&self, record: &Record) -> Option<Vec<u8>> {
         postcard::to_allocvec(record).ok()
     }

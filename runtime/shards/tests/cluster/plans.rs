@@ -37,6 +37,7 @@ pub(crate) enum Request {
     Add(NodeId),
     Remove(NodeId),
     HandOver,
+    NewCluster,
 }
 
 impl Request {
@@ -128,10 +129,11 @@ pub(crate) fn plan(seed: u64) -> Plan {
         // If a node is lost, no other is removed, so that all groups keep their majority.
         if initial_members >= 3 && settings.copies >= 3 && rng.below(4) == 0 {
             let lost = 1 + rng.below(2);
-            let at = Time::ZERO + ms(rng.below(6_000));
+            // A disk that is lost during the first start stalls the cluster.
+            let after_a_call = Trigger::AfterLeader { nth: 1 + rng.below(20) };
             plan.commands
                 .retain(|command| !(REMOVE..HAND_OVER).contains(&command.k) || command.k == REMOVE + lost);
-            plan.faults.push((Trigger::At(at), Fault::Wipe { who: Who::Node(NodeId(lost)), down: ms(1) }));
+            plan.faults.push((after_a_call, Fault::Wipe { who: Who::Node(NodeId(lost)), down: ms(1) }));
             plan.commands.push(after_faults(3, REMOVE + lost));
         }
 

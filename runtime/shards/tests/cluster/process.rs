@@ -92,7 +92,9 @@ impl Process {
     fn observe_traffic(&mut self, now: Time, out: &OutboxOf<Self>) {
         for effect in out.effects() {
             let Effect::Send { message, .. } = effect else { continue };
-            if !begins_with(message, b"Message(Heartbeat") && !begins_with(message, b"Message(Removed") {
+            let is_routine =
+                begins_with(message, b"Message(Heartbeat") || begins_with(message, b"Message(Removed");
+            if !is_routine && !is_hello(message) {
                 self.last_traffic_at = now;
                 break;
             }
@@ -120,6 +122,7 @@ impl Machine for Process {
                     Request::Split(at) => Command::split::<Lists>(&at),
                     Request::Add(node) => Command::add(node, ""),
                     Request::Remove(node) => Command::remove(node),
+                    Request::NewCluster => Command::new_cluster(),
                     Request::HandOver => {
                         self.node.hand_over();
                         Command::refresh()
@@ -187,12 +190,22 @@ pub(crate) fn begins_with<const N: usize>(value: &dyn Debug, text: &[u8; N]) -> 
     start == *text
 }
 
+/// Whether the first item is about a WAL's identity. A node that is never added keeps asking for those.
+fn is_hello(message: &Message) -> bool {
+    let mut start = [0; 256];
+    let _ = write!(&mut start[..], "{message:?}");
+    String::from_utf8_lossy(&start).contains("Hello(")
+}
+
 pub(crate) type Ops = Vec<ListOp<u64, u16>>;
 
 /// The clients of one node.
 #[derive(Default)]
 pub(crate) struct Clients {
     pending: BTreeMap<Tag, PendingRequest>,
+    /// The operator's request for a new cluster, and whether it has had a response.
+    new_cluster: Option<Tag>,
+    has_cluster: bool,
 }
 
 struct PendingRequest {
@@ -203,6 +216,12 @@ struct PendingRequest {
 
 impl App<Process> for Clients {
     type Op = Ops;
+
+    fn on_start(&mut self, answers: &mut Answers<'_, Request, Ops>) {
+        if answers.node() == NodeId(1) && !self.has_cluster {
+            self.new_cluster = Some(answers.submit(Request::NewCluster));
+        }
+    }
 
     fn on_client(
         &mut self,
@@ -218,6 +237,7 @@ impl App<Process> for Clients {
 
     fn on_event(&mut self, event: &Event, answers: &mut Answers<'_, Request, Ops>) {
         let Event::Done { tag, result } = event else { return };
+        self.has_cluster |= self.new_cluster == Some(*tag);
         let Some(PendingRequest { request, retries_forever }) = self.pending.remove(tag) else { return };
         match result {
             Ok(replies) => answers.ok(*tag, ops(&request, replies)),
@@ -251,7 +271,11 @@ fn ops(request: &Request, replies: &[Reply]) -> Ops {
     let changes = match request {
         Request::Read(key) => &[(*key, Change::Read)][..],
         Request::Transact(changes) => changes,
-        Request::Split(_) | Request::Add(_) | Request::Remove(_) | Request::HandOver => &[],
+        Request::Split(_)
+        | Request::Add(_)
+        | Request::Remove(_)
+        | Request::HandOver
+        | Request::NewCluster => &[],
     };
     let mut ops = Ops::new();
     for (index, &(key, change)) in changes.iter().enumerate() {

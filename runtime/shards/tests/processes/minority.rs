@@ -33,6 +33,7 @@ pub(crate) fn a_broken_minority_stops_no_healthy_shard() {
     let [one, two, three, frozen, mut crashing] = [1, 2, 3, FROZEN, CRASHING].map(start);
     let healthy = [one, two, three];
     let total = FUNDS * i64::try_from(ACCOUNTS).unwrap();
+    ask(&healthy[0], "new cluster");
     assert_eq!(ask(&healthy[0], "fund"), total);
 
     let mut received = 0;
@@ -108,6 +109,7 @@ pub(crate) fn node(arguments: &[&str]) {
 
     for line in std::io::stdin().lines() {
         let answer: i64 = match &*line.unwrap() {
+            "new cluster" => block_on(node.new_cluster()).map(|()| 0).unwrap(),
             "fund" => add_to_all(FUNDS),
             "sum" => add_to_all(0),
             "sum of a backup" => sum_of_a_backup(&node),

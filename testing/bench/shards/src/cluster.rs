@@ -19,6 +19,7 @@ const REPLY_TIMEOUT: Duration = Duration::from_secs(60);
 /// A state machine that the cluster can run.
 pub(crate) trait Subject: Durable<Message: Serialize, Record: Serialize> {
     fn start(id: NodeId, nodes: &[NodeId], shards: u32) -> Self;
+    fn new_cluster() -> Self::Command;
     fn write(key: u64, value: Bytes) -> Self::Command;
     /// Whether this event ends a write. Panics if one has failed, or has a wrong reply.
     fn is_written(event: Self::Event) -> bool;
@@ -73,6 +74,7 @@ impl<M: Subject> Cluster<M> {
             messages: 0,
             ready_clients: Vec::new(),
         };
+        cluster.schedule(Time::ZERO, ids[0], Input::Submit { tag: Tag(u64::MAX), command: M::new_cluster() });
         cluster.idle(10);
         cluster
     }

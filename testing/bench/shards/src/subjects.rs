@@ -46,11 +46,19 @@ impl Subject for Node {
             .expect("the configuration is valid")
     }
 
+    fn new_cluster() -> Command {
+        Command::new_cluster()
+    }
+
     fn write(key: u64, value: Bytes) -> Command {
         Command::write::<Sink>(key, value)
     }
 
     fn is_written(event: Event) -> bool {
+        if matches!(&event, Event::Done { result: Ok(replies), .. } if replies.is_empty()) {
+            return false; // the new cluster
+        }
+
         assert!(
             matches!(&event, Event::Done { tag, result: Ok(replies) } if replies[0].decode() == Ok(tag.0)),
             "a write has a wrong reply: {event:?}"
@@ -67,6 +75,10 @@ impl Subject for Single {
         let config = (replica::Config::new(RaftConfig::new(id, voters)), Sink);
         Self::recover(config, <Self as Durable>::Image::default(), Seed::from_parts(id.0, 0), Time::ZERO)
             .expect("the configuration is valid")
+    }
+
+    fn new_cluster() -> Self::Command {
+        replica::Command::NewCluster
     }
 
     fn write(key: u64, value: Bytes) -> Self::Command {

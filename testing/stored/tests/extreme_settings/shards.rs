@@ -31,7 +31,11 @@ impl Workload for Cluster {
         trial.vary("snapshot_log_bytes_min", &mut settings.snapshot_log_bytes_min);
         trial.vary("piece_bytes", &mut settings.piece_bytes);
 
+        let is_first_start = lab.disk(id).is_none();
         lab.start(id, config)?;
+        if is_first_start && id == NODES[0] {
+            lab.submit(id, Command::new_cluster());
+        }
         Ok(())
     }
 
@@ -44,7 +48,7 @@ impl Workload for Cluster {
     }
 
     fn is_success(_: NodeId, event: &Event) -> bool {
-        matches!(event, Event::Done { result: Ok(_), .. })
+        matches!(event, Event::Done { result: Ok(replies), .. } if !replies.is_empty())
     }
 }
 
