@@ -169,7 +169,8 @@ fn a_node_from_an_old_copy_stops_and_can_only_be_rescued() {
 
     let error = Shards::<Bank>::start(config(2, "copy")).unwrap_err();
     assert_eq!(error.to_string(), ended.to_string());
-    Rescue::from_directories::<Bank>([path("copy")]).unwrap();
+    assert_eq!(Rescue::from_directories::<Bank>([path("copy")]).unwrap().losses().len(), 1);
+    assert_eq!(Rescue::from_directories::<Bank>([path("two")]).unwrap().losses(), []);
     run(false);
 }
 

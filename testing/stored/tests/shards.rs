@@ -94,6 +94,13 @@ async fn ranges_keep_their_accounts_and_bounds() {
     }
 }
 
+/// `11f889d4/write_shards.rs` has restored this cluster, so its write-ahead logs have ids.
+#[tokio::test]
+async fn a_restored_cluster_keeps_its_accounts_and_its_identity() {
+    let changes = [("a", -30), ("z", 30), ("b", -12), ("m", 5), ("y", 7)];
+    assert_accounts_are_kept("11f889d4", "ranges", [1, 2, 3], Layout::Ranges, &changes).await;
+}
+
 #[tokio::test]
 async fn keys_are_hashed_to_the_shards_that_have_them() {
     for release in RELEASES {

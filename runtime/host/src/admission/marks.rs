@@ -224,7 +224,8 @@ fn mark_of(seen: &[(FolderId, u64)], folder: FolderId) -> u64 {
 }
 
 impl State {
-    /// The first line is a checksum, because a mark with a wrong digit would stop a healthy node.
+    /// The first line is a checksum, because a mark with a wrong digit would stop a healthy node. The rescue of
+    /// `quorate-shards` looks for the line of the witness.
     fn to_text(&self) -> String {
         let mut lines = String::new();
         for (NodeId(node), peer) in &self.peers {
