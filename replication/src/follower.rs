@@ -20,5 +20,5 @@ mod replica;
 pub use self::{
     epochs::{Epochs, Fenced, Place},
     leader::{Answer, Base, Leader, Question, Reply},
-    replica::{Change, Follower},
+    replica::{AnswerError, Change, Follower},
 };

@@ -1,5 +1,7 @@
 use alloc::vec::Vec;
 
+use thiserror::Error;
+
 use super::{
     epochs::{Epochs, Fenced},
     leader::{Answer, Base, Leader, Question, Reply},
@@ -41,8 +43,29 @@ pub enum Change<E> {
     /// replica, and [`fence`](Follower::fence) it.
     #[doc(alias = "truncate")]
     Cut {
-        /// The index of the last entry that stays; 0 if none does.
+        /// The index of the last entry that stays, which is at least 1.
         after: u64,
+    },
+}
+
+/// Why a follower rejects a response. Its log is unchanged.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
+#[non_exhaustive]
+pub enum AnswerError {
+    /// The response comes from a leader of an earlier epoch.
+    #[error(transparent)]
+    Fenced(#[from] Fenced),
+    /// The leader lacks all entries of this replica, or some of its own epoch. It has probably lost its log, so this
+    /// replica may be the only copy. Restart the leader with its log, or promote a follower.
+    ///
+    /// If you have promoted an empty follower on purpose, start again with an empty replica, and
+    /// [`fence`](Follower::fence) it.
+    #[error(
+        "the leader of epoch {epoch} lacks the log of this replica; restore its log, or promote a follower"
+    )]
+    LeaderLacksLog {
+        /// The leader's epoch, which now counts as taken.
+        epoch: u64,
     },
 }
 
@@ -96,8 +119,8 @@ impl Follower {
     /// Handles the leader's response. A stale or duplicate response appends nothing.
     ///
     /// # Errors
-    /// If it comes from a leader of an earlier epoch.
-    pub fn receive<E>(&mut self, answer: Answer<E>) -> Result<Change<E>, Fenced> {
+    /// If it comes from a leader of an earlier epoch, or from one that seems to have lost its log.
+    pub fn receive<E>(&mut self, answer: Answer<E>) -> Result<Change<E>, AnswerError> {
         let Answer { epoch, end, asked, reply } = answer;
         self.on_leader_epoch(epoch, end)?;
         if asked != self.epochs.last() {
@@ -113,6 +136,11 @@ impl Follower {
             }
             Reply::Cut { end } => {
                 let after = end.index.min(self.epochs.end_of(end.epoch).index);
+                let lacks_own_entries = asked.epoch == epoch;
+                if after == 0 || lacks_own_entries {
+                    return Err(AnswerError::LeaderLacksLog { epoch });
+                }
+
                 self.epochs.cut(after);
                 Change::Cut { after }
             }
