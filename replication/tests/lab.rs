@@ -306,6 +306,12 @@ impl Lab {
         self.start_from(id, Image::default());
     }
 
+    /// The same with an empty disk and other members.
+    pub(crate) fn wipe_with(&mut self, id: u64, members: &[u64]) {
+        self.configs.get_mut(&id).expect("a node").members = members.iter().copied().map(NodeId).collect();
+        self.wipe(id);
+    }
+
     /// Whether the node has reported that its disk was lost.
     pub(crate) fn has_reported_loss(&self, id: u64) -> bool {
         self.events.contains(&(id, Event::DiskLost))

@@ -3,8 +3,8 @@
 use core::time::Duration;
 use std::collections::BTreeSet;
 
-use quorate_machine::{Durable, Rng};
-use quorate_replication::store::{Copies, Event, Image, Refusal, Store};
+use quorate_machine::{Durable, NodeId, Rng, Seed, Time};
+use quorate_replication::store::{Config, Copies, Event, Image, RecoverError, Refusal, Store};
 use quorate_sim::depth;
 
 use crate::lab::{Lab, any, get, got, nobody, put, refusal, some, stored};
@@ -36,6 +36,21 @@ pub(crate) fn a_read_after_two_members_were_removed_does_not_miss_a_write() {
     assert_eq!(refusal(&majority_read(&mut lab, 4, &[4, 5])), Some(Refusal::NoAnswer));
     lab.meet(&[3, 4, 5]);
     assert_eq!(got(majority_read(&mut lab, 4, &[4, 5])).0, ["value"]);
+}
+
+/// Nodes 1 and 2 have the write, and are to be replaced by nodes 4 and 5.
+#[test]
+pub(crate) fn a_node_rejects_the_removal_of_two_members_at_once() {
+    let mut lab = Lab::with(5, |config| {
+        let members = if config.id <= NodeId(3) { [1, 2, 3] } else { [3, 4, 5] };
+        config.members = members.map(NodeId).to_vec();
+    });
+    majority_write(&mut lab, 1, &[1, 2]);
+
+    let config = Config::new(NodeId(3), [3, 4, 5].map(NodeId));
+    let error = Store::recover(config, lab.image(3), Seed::from_parts(0, 0), Time::ZERO).err();
+    assert_eq!(error, Some(RecoverError::SeveralRemoved { removed: vec![NodeId(1), NodeId(2)] }));
+    assert_eq!(refusal(&majority_read(&mut lab, 4, &[4, 5])), Some(Refusal::NoAnswer));
 }
 
 /// Nodes 1 and 2 have the write. The others cannot reach them, and two of those were no members when it was
@@ -93,8 +108,8 @@ fn ask(lab: &mut Lab, rng: &mut Rng, members: &[u64], expected: &mut BTreeSet<&'
     }
 }
 
-/// Removes a node, or lets one return with its old disk, once all members count for reads. Returns whether it
-/// could.
+/// Removes a node, or lets one return, once all members count for reads. It keeps its old disk unless several others
+/// were removed meanwhile. Returns whether there was a change.
 fn change_any(
     lab: &mut Lab,
     rng: &mut Rng,
@@ -107,7 +122,13 @@ fn change_any(
     }
     match members.iter().position(|id| *id == node) {
         Some(at) => _ = members.remove(at),
-        None => members.insert(0, node),
+        None => {
+            members.insert(0, node);
+            let config = Config::new(NodeId(node), members.iter().copied().map(NodeId));
+            if Store::recover(config, lab.image(node), Seed::from_parts(0, 0), Time::ZERO).is_err() {
+                lab.wipe_with(node, members);
+            }
+        }
     }
     for id in members.clone() {
         lab.restart_with(id, members);

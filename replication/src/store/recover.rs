@@ -1,6 +1,6 @@
 use alloc::{collections::VecDeque, vec::Vec};
 
-use quorate_machine::{Aside, Clock, Durable, Rng, Seed, Time};
+use quorate_machine::{Aside, Clock, Durable, NodeId, Rng, Seed, Time};
 use thiserror::Error;
 
 use super::{
@@ -33,6 +33,13 @@ pub enum RecoverError {
     /// The write-ahead log belongs to another node.
     #[error("the journal belongs to another node")]
     OtherNode,
+    /// [`Config::members`] lacks more than one member of this node's last start. They can be the only nodes that have a
+    /// stored write. Remove them one at a time, or empty the disk if this node returns after its own removal.
+    #[error("the members {removed:?} were removed at once, which can lose writes; remove one at a time")]
+    SeveralRemoved {
+        /// The members that the list lacks.
+        removed: Vec<NodeId>,
+    },
 }
 
 impl Durable for Store {
@@ -48,6 +55,12 @@ impl Durable for Store {
         config.validate()?;
         if image.origin.is_some_and(|origin| origin.node != config.id) {
             return Err(RecoverError::OtherNode);
+        }
+
+        let mut removed = image.others.clone();
+        removed.retain(|id| !config.members.contains(id));
+        if removed.len() > 1 {
+            return Err(RecoverError::SeveralRemoved { removed });
         }
 
         let mut rng = Rng::new(seed.number());
