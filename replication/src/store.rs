@@ -51,6 +51,7 @@ mod keys;
 mod later;
 mod loss;
 mod message;
+mod new_disk;
 mod pending;
 mod push;
 mod queue;

@@ -4,10 +4,10 @@
 
 use core::time::Duration;
 
-use quorate_machine::Tag;
+use quorate_machine::{NodeId, Tag};
 use quorate_replication::{
     Clock,
-    store::{Copies, Event, Message, Refusal},
+    store::{Config, Copies, Event, Message, Refusal, Store},
 };
 
 use crate::lab::{Envelope, Lab, ONE_CHUNK, ask, get, got, has_keys, nobody, put, refusal};
@@ -150,6 +150,84 @@ pub(crate) fn a_read_does_not_count_a_state_that_was_lost_during_a_sync() {
     assert_eq!(lab.values(READER, "key"), ["early"]);
     assert_eq!(read_without_the_reader(&mut lab), [""; 0]);
     assert_eq!(lab.outcome(read), None, "a later read has missed the value");
+}
+
+/// The reader has the response of the writer's old disk, which has since helped another read return only "b". Then a message
+/// of the new disk shows "a". Returns the outcome of the first read.
+fn read_across_a_lost_disk(shows_the_value: fn(&mut Lab)) -> Option<Event> {
+    let mut lab = Lab::new(3);
+    lab.put(READER, "key", "a", &nobody());
+    let push = take_message(&mut lab, |envelope| envelope.to == WRITER);
+    let read = start_read(&mut lab);
+    lab.flight.clear();
+
+    lab.put(THIRD, "key", "b", &nobody());
+    assert_eq!(read_without_the_reader(&mut lab), ["b"]);
+
+    lab.wipe(WRITER);
+    lab.receive(push.from, push.to, push.message);
+    assert_eq!(lab.values(WRITER, "key"), ["a"]);
+    shows_the_value(&mut lab);
+    lab.outcome(read)
+}
+
+#[test]
+pub(crate) fn two_reads_agree_if_a_node_returns_at_once_with_an_empty_disk() {
+    let acknowledgement: fn(&mut Lab) = |lab| {
+        let latest = lab.flight.pop().expect("it acknowledges the push");
+        lab.receive_all([latest]);
+    };
+    let push = |lab: &mut Lab| {
+        lab.flight.clear();
+        lab.put(WRITER, "other", "value", &nobody());
+        deliver_link(lab, WRITER, READER);
+    };
+    let request = |lab: &mut Lab| {
+        lab.flight.clear();
+        lab.restart(WRITER);
+        deliver_link(lab, WRITER, READER);
+    };
+    let response = |lab: &mut Lab| {
+        lab.flight.clear();
+        lab.receive(READER, WRITER, ask(ONE_CHUNK | 1));
+        deliver_link(lab, WRITER, READER);
+    };
+
+    for (nth, message) in [acknowledgement, push, request, response].into_iter().enumerate() {
+        assert_eq!(
+            read_across_a_lost_disk(message),
+            None,
+            "each read has missed the other's value in case {nth}"
+        );
+    }
+}
+
+/// The response of the old disk waits for the reader's own disk while the new one sends its first message.
+#[test]
+pub(crate) fn a_response_of_a_lost_disk_does_not_count_once_it_is_synced() {
+    let mut lab = Lab::new(3);
+    lab.delay_disk(READER, Duration::from_secs(1));
+    lab.submit(READER, put("other", Some("value"), Copies::One, &nobody()));
+    let read = start_read(&mut lab);
+
+    lab.wipe(WRITER);
+    deliver_link(&mut lab, WRITER, READER);
+    lab.work(Duration::from_secs(2));
+    assert_eq!(lab.outcome(read), None);
+}
+
+/// The first write is submitted before the second node has started, and the third one never does.
+#[test]
+fn the_nodes_of_a_new_cluster_acknowledge_writes_immediately() {
+    let ids = [1, 2, 3].map(NodeId);
+    let moment = Duration::from_millis(20);
+    let mut lab = quorate_machine::Lab::<Store>::new();
+    lab.start(ids[0], Config::new(ids[0], ids)).expect("the defaults are valid");
+    lab.submit(ids[0], put("key", Some("value"), Copies::Majority, &nobody()));
+    lab.run(moment);
+
+    lab.start(ids[1], Config::new(ids[1], ids)).expect("the defaults are valid");
+    assert!(matches!(lab.next_event(moment), Some((_, Event::Stored { .. }))));
 }
 
 fn take_message(lab: &mut Lab, is_wanted: impl Fn(&Envelope) -> bool) -> Envelope {

@@ -120,14 +120,13 @@ fn change_any(
     if *members == [node] || !members.iter().all(|id| lab.status(*id).vouches) {
         return false;
     }
-    match members.iter().position(|id| *id == node) {
-        Some(at) => _ = members.remove(at),
-        None => {
-            members.insert(0, node);
-            let config = Config::new(NodeId(node), members.iter().copied().map(NodeId));
-            if Store::recover(config, lab.image(node), Seed::from_parts(0, 0), Time::ZERO).is_err() {
-                lab.wipe_with(node, members);
-            }
+    if let Some(at) = members.iter().position(|id| *id == node) {
+        members.remove(at);
+    } else {
+        members.insert(0, node);
+        let config = Config::new(NodeId(node), members.iter().copied().map(NodeId));
+        if Store::recover(config, lab.image(node), Seed::from_parts(0, 0), Time::ZERO).is_err() {
+            lab.wipe_with(node, members);
         }
     }
     for id in members.clone() {

@@ -68,7 +68,7 @@ impl Durable for Store {
         let rounds = Rounds::new(&mut rng);
         // With this target, a write that was held back needs at least half of `give_up_after` to be admitted.
         let writes = Window::new(FIRST_WRITE_WINDOW, config.give_up_after / 3);
-        let mut peers: Vec<_> = config.others().map(Peer::new).collect();
+        let mut peers: Vec<_> = config.others().map(|id| Peer::new(id, &image)).collect();
         peers.sort_by_key(|peer| peer.id);
         let anti_entropy_at = now + config.compare_every;
 

@@ -75,7 +75,8 @@ impl Store {
         for (nth, entry) in entries.iter().enumerate() {
             let round = Resent { transfer, is_last: nth + 1 == entries.len(), is_long }.round();
             // The delta shows an earlier state, which must not count towards a read quorum.
-            out.send(peer.id, Message::Answer { round, vouches: false, changes: entry.changes.clone() });
+            let message = Message::Answer { round, vouches: false, changes: entry.changes.clone() };
+            out.send(peer.id, peer.notice.attach(message));
         }
         !entries.is_empty()
     }

@@ -9,8 +9,11 @@
 //! | [`Resent`] push | `101` | 0 | `is_long` | `is_last` | 1 | 0 | 0 | 0 |
 //! | [`Resent`] chunk | `101` | 0 | `is_long` | `is_last` | 1 | 0 | transfer, high bits | transfer, low bits |
 //!
+//! Bit 60 of any round may be set in transit: see [`IS_NEW_DISK`].
+//!
 //! The released messages cannot change, so a request for a gap also gives `after` another meaning: see
-//! [`GapRequest::for_gap`] and [`transfer_origin`]. Only this file encodes and decodes these values.
+//! [`GapRequest::for_gap`] and [`transfer_origin`]. Only this file and `new_disk.rs` encode and decode
+//! these values.
 
 use quorate_machine::{NodeId, Rng};
 
@@ -30,6 +33,12 @@ const WANTS_ALL: u64 = 1 << 56;
 const IS_RESENT: u64 = 1 << 57;
 const IS_LAST: u64 = 1 << 58;
 const IS_LONG: u64 = 1 << 59;
+
+/// The sender's disk may be new. Version 0.1.13 ignores this in a request, and treats such a response as unrequested.
+pub(super) const IS_NEW_DISK: u64 = 1 << 60;
+
+/// The round of a response to no request. No process uses this number.
+pub(super) const UNREQUESTED: u64 = Kind::Probe.round(0);
 
 /// What a request asks for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -1,6 +1,6 @@
 //! What a protocol provides.
 
-use std::{fmt::Debug, hash::Hash, time::Duration};
+use std::{fmt::Debug, hash::Hash};
 
 use quorate_machine::{Durable, Machine, NodeId, Tag};
 use stateright::Property;
@@ -21,9 +21,6 @@ pub trait App: Value {
         + Debug
         + Send
         + Sync;
-
-    /// How long a node stays down after it has lost its disk.
-    const DOWNTIME: Duration = Duration::ZERO;
 
     /// The size of the cluster, which is at most 8.
     fn nodes(&self) -> u64;

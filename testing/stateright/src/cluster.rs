@@ -96,7 +96,6 @@ impl<A: App> Cluster<A> {
 
     /// Restarts a node with an empty disk. The messages that it has sent are lost too.
     pub(crate) fn lose_disk(&self, world: &mut World<A>, id: Id) {
-        self.pause_all(world, A::DOWNTIME);
         world.lose_messages(|from, _| from == id);
 
         let disk = world.actors.actor_storages[usize::from(id)].as_mut().expect("each step saves the disk");

@@ -104,8 +104,6 @@ impl Sessions {
 impl App for Sessions {
     type M = Store;
 
-    const DOWNTIME: Duration = Duration::from_millis(750);
-
     fn nodes(&self) -> u64 {
         self.nodes
     }
@@ -114,7 +112,8 @@ impl App for Sessions {
         let config = Config::new(id, (0..self.nodes).map(NodeId));
         // Node 0 needs a message for each key of a transfer.
         let message_bytes_max = if id.0 == 0 { 1 } else { config.message_bytes_max };
-        let config = Config { give_up_after: Self::DOWNTIME, siblings_max: 3, message_bytes_max, ..config };
+        let give_up_after = Duration::from_millis(750);
+        let config = Config { give_up_after, siblings_max: 3, message_bytes_max, ..config };
         Store::recover(config, image, Seed::from_parts(16 * nth + id.0, 0), Time::ZERO).unwrap()
     }
 

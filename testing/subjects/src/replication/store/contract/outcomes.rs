@@ -188,7 +188,7 @@ impl Contract {
     fn check_read(&self, replica: &Replica, request: &Request) -> Checked {
         self.check_recency(replica, request)?;
 
-        // Agreement assumes that a node stays down for a while after a lost disk, which not all schedules ensure.
+        // Agreement assumes that the messages of a lost disk are gone when its node returns, which not all schedules ensure.
         if self.replicas.values().any(|other| other.has_lost_disk) {
             return Ok(());
         }

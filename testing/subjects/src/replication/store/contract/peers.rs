@@ -8,7 +8,7 @@ use quorate_machine::NodeId;
 use quorate_replication::{Dot, store::Message};
 
 use super::replica::{Replica, Writes};
-use crate::replication::scripted::{KIND_SHIFT, PROBE};
+use crate::replication::scripted::{IS_NEW_DISK, KIND_SHIFT, PROBE};
 
 /// The knowledge of one process.
 #[derive(Debug, Default)]
@@ -26,6 +26,8 @@ struct Peer {
     readable: Option<Writes>,
     /// The step that has sent the latest probe for which it has vouched, or 0.
     probed_in: u64,
+    /// The round of the latest probe that an earlier disk of it may have responded to.
+    discarded: u64,
 }
 
 const fn is_probe(round: u64) -> bool {
@@ -36,7 +38,7 @@ impl Peers {
     pub(super) fn on_send(&mut self, step: u64, message: &Message) {
         let Message::Ask { round, .. } = message else { return };
         if is_probe(*round) {
-            self.probes.entry(*round).or_insert(step);
+            self.probes.entry(round & !IS_NEW_DISK).or_insert(step);
         }
     }
 
@@ -45,6 +47,13 @@ impl Peers {
         for peer in self.peers.values_mut() {
             peer.readable = None;
         }
+    }
+
+    /// The peer's disk may be new, so only later probes count.
+    fn discard_responses(&mut self, from: NodeId) {
+        let peer = self.peers.entry(from).or_default();
+        peer.probed_in = 0;
+        peer.discarded = self.probes.last_key_value().map_or(0, |(round, _)| *round);
     }
 
     /// The number of peers that have acknowledged this write.
@@ -62,6 +71,11 @@ impl Peers {
 
 impl Replica {
     pub(super) fn on_message(&mut self, from: NodeId, message: &Message) {
+        if matches!(message, Message::Ask { round, .. } | Message::Answer { round, .. } if round & IS_NEW_DISK != 0)
+        {
+            self.peers.discard_responses(from);
+        }
+
         let writes = match message {
             // It may have been sent again, with the clock of an earlier state or of another node.
             Message::Answer { round, .. } if !is_probe(*round) => {
@@ -84,7 +98,7 @@ impl Replica {
 
         let Message::Answer { round, vouches: true, .. } = message else { return };
         let Some(sent_in) = self.peers.probes.get(round) else { return };
-        if counts_now {
+        if counts_now && *round > peer.discarded {
             peer.probed_in = peer.probed_in.max(*sent_in);
         }
     }
