@@ -86,7 +86,7 @@ impl Node {
         let config = on_leader::Config {
             raft: quorate_raft::Config::new(id, voters),
             machine: Config::new(COORDINATOR),
-            tag_of,
+            tag_of: Event::tag,
             records_max: 1_000,
         };
 
@@ -165,7 +165,10 @@ impl World {
                 node.step(self.now, input, out);
                 let effects = out.drain().collect();
                 let events = self.perform::<OnLeader<Commit>>(id, effects);
-                events.contains(&on_leader::Event::Runs(true))
+                if events.contains(&on_leader::Event::Machine(Event::EmptyWal)) {
+                    self.submit(id, Command::CreateWal); // each run is a new cluster
+                }
+                events.iter().any(|event| matches!(event, on_leader::Event::Machine(Event::Recovered { .. })))
             }
             Some(Node::Bank(node, out)) => {
                 node.step(self.now, input, out);
@@ -204,8 +207,12 @@ impl World {
                 self.outcomes.insert(bank, outcome);
                 self.submit(bank, Command::Done { txn });
             }
-            Event::Recovered { .. } | Event::Decided { .. } | Event::Noted { .. } | Event::Refused { .. } => {
-            }
+            Event::EmptyWal => self.submit(bank, Command::CreateWal), // each run has new banks
+            Event::Recovered { .. }
+            | Event::WalRejected { .. }
+            | Event::Decided { .. }
+            | Event::Noted { .. }
+            | Event::Refused { .. } => {}
         }
     }
 
@@ -229,13 +236,6 @@ impl World {
             [false, false] => Ending::NotDone,
             _ => Ending::Split,
         }
-    }
-}
-
-fn tag_of(event: &Event) -> Option<Tag> {
-    match event {
-        Event::Decided { tag, .. } | Event::Noted { tag } | Event::Refused { tag, .. } => Some(*tag),
-        Event::Recovered { .. } | Event::Prepare { .. } | Event::Finish { .. } => None,
     }
 }
 

@@ -8,6 +8,8 @@ use quorate_machine::{Durable, Effect, Lab, NodeId, Rng, Seed, Stepper, Time};
 use quorate_sim::depth;
 use quorate_txn::commit::{Command, Commit, Config, Event, Outcome, Txn, Vote};
 
+use crate::cluster::start_new;
+
 const NODES: [NodeId; 3] = [NodeId(1), NodeId(2), NodeId(3)];
 
 fn is_accepted(node: &Commit, command: Command) -> bool {
@@ -75,7 +77,7 @@ fn a_restart_keeps_every_promise_and_every_decision() {
         let mut rng = Rng::new(seed);
         let mut lab = Lab::<Commit>::with_seed(seed);
         for id in NODES {
-            lab.start(id, Config::new(id)).unwrap();
+            start_new(&mut lab, Config::new(id));
         }
         for _ in 0..4 {
             begin(&mut lab, &mut rng);
@@ -100,8 +102,10 @@ fn a_restart_keeps_every_promise_and_every_decision() {
                         lab.submit_after(delay, id, Command::Done { txn });
                     }
                     Event::Decided { outcome: Outcome::Commit, .. } => commits += 1,
-                    Event::Decided { .. }
-                    | Event::Recovered { .. }
+                    Event::Recovered { .. }
+                    | Event::EmptyWal
+                    | Event::WalRejected { .. }
+                    | Event::Decided { .. }
                     | Event::Noted { .. }
                     | Event::Refused { .. } => {}
                 }

@@ -4,7 +4,9 @@ use std::collections::{BTreeMap, VecDeque};
 
 use bytes::Bytes;
 use quorate_machine::{Durable, Effect, Input, InputOf, Machine, NodeId, OutboxOf, Seed, Tag, Time};
-use quorate_txn::commit::{Command, Commit, Config, Event, Image, Outcome, Vote};
+use quorate_txn::commit::{Command, Commit, Config, Event, Outcome, Vote};
+
+use crate::cluster::new_disk;
 
 #[derive(Debug, Default, PartialEq, Eq)]
 struct Cost {
@@ -17,7 +19,7 @@ struct Cost {
 fn run(votes: &[Vote]) -> (Cost, Outcome) {
     let ids = (0..=votes.len() as u64).map(NodeId);
     let recover = |id| {
-        Commit::recover(Config::new(id), Image::default(), Seed::from_parts(1, 0), Time::ZERO)
+        Commit::recover(Config::new(id), new_disk(id), Seed::from_parts(1, 0), Time::ZERO)
             .expect("a good configuration")
     };
     let mut nodes: BTreeMap<_, _> =

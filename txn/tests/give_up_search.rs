@@ -14,6 +14,7 @@ use quorate_sim::depth;
 use quorate_txn::commit::{Builder, Command, Commit, Config, Event, Outcome, Txn, Vote};
 
 use super::cluster::{checkpoint, forgetful};
+use crate::cluster::new_disk;
 
 const SURVIVORS: [NodeId; 3] = [NodeId(1), NodeId(2), NodeId(3)];
 const LOST: NodeId = NodeId(4);
@@ -44,6 +45,7 @@ impl Cluster {
             outcomes: BTreeMap::new(),
         };
         for id in SURVIVORS.into_iter().chain([LOST]) {
+            cluster.lab.replace_disk(id, new_disk(id));
             cluster.start(id);
         }
 
@@ -57,7 +59,9 @@ impl Cluster {
         let config =
             Config { vote_timeout: VOTE_TIMEOUT, open_max: OPEN_MAX, forget_at_once, ..Config::new(id) };
         let builder = Builder::new(config).cooperative_termination(self.rng.below(2) == 0);
-        self.lab.start_with(id, |image, _, now| builder.start(image, now)).expect("the WAL can be read");
+        self.lab
+            .start_with(id, |image, seed, now| builder.start(image, seed, now))
+            .expect("the WAL can be read");
         self.lab.delay_disk(id, Duration::from_millis(self.rng.below(50)));
     }
 
@@ -114,6 +118,7 @@ impl Cluster {
                 self.check_outcome(txn, outcome);
             }
             Event::Recovered { .. } | Event::Noted { .. } | Event::Refused { .. } => {}
+            Event::EmptyWal | Event::WalRejected { .. } => unreachable!("no WAL is replaced, but {event:?}"),
         }
     }
 

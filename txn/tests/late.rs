@@ -88,7 +88,8 @@ fn restart_coordinator_without_cooperation(lab: &mut Lab<Commit>, sync_takes: Du
     lab.crash(ASKS);
     lab.delay_disk(ASKS, sync_takes);
     let builder = Builder::new(Config::new(ASKS)).cooperative_termination(false);
-    lab.start_with(ASKS, |image, _, now| builder.start(image, now)).expect("the journal can be read");
+    lab.start_with(ASKS, |image, seed, now| builder.start(image, seed, now))
+        .expect("the journal can be read");
 }
 
 /// Replaces the participant's journal by a checkpoint, and starts it from that.

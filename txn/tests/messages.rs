@@ -6,6 +6,7 @@ use quorate_machine::{Lab, NodeId};
 use quorate_txn::commit::{Body, Command, Commit, Config, Event, Message, Outcome, Txn, Vote};
 
 use super::cluster::{begin_with, lab_of};
+use crate::cluster::WAL;
 
 const COORDINATOR: NodeId = NodeId(1);
 /// The only node that runs.
@@ -44,7 +45,7 @@ fn sent(lab: &mut Lab<Commit>, duration: Duration) -> Vec<(NodeId, Body)> {
 }
 
 fn deliver(lab: &mut Lab<Commit>, from: NodeId, txn: Txn, body: Body) -> Vec<(NodeId, Body)> {
-    lab.send(from, NODE, Message { oldest: 0, txn, body });
+    lab.send(from, NODE, Message { oldest: 0, txn, wal: WAL, body });
     sent(lab, MOMENT)
 }
 
@@ -97,9 +98,9 @@ fn only_its_participant_decides_a_one_phase_transaction() {
     }
 
     deliver(&mut lab, PEER, txn, ABORT);
-    lab.send(PEER, NODE, Message { oldest: 0, txn, body: Body::Ask });
+    lab.send(PEER, NODE, Message { oldest: 0, txn, wal: WAL, body: Body::Ask });
     lab.run(MOMENT);
-    assert_eq!(lab.lost(), [(NODE, PEER, Message { oldest: txn.number + 1, txn, body: ABORT })]);
+    assert_eq!(lab.lost(), [(NODE, PEER, Message { oldest: txn.number + 1, txn, wal: WAL, body: ABORT })]);
 }
 
 #[test]
@@ -119,7 +120,7 @@ fn aborts_that_overtake_their_requests_are_remembered_up_to_twice_open_max() {
     assert_eq!(deliver(&mut lab, PEER, txn(2), Body::Ask), [(PEER, ABORT)]);
 
     // A request below the watermark is late too.
-    lab.send(COORDINATOR, NODE, Message { oldest: 5, txn: txn(4), body: prepare() });
+    lab.send(COORDINATOR, NODE, Message { oldest: 5, txn: txn(4), wal: WAL, body: prepare() });
     assert_eq!(sent(&mut lab, MOMENT), []);
     assert_eq!(node(&lab).counters().late, 2);
 }

@@ -8,7 +8,9 @@ use quorate_sim::overload::{
     Cluster, Ended, IDS, Limits, Scenario, Transport, Workload, assert_recovers, mean_latency_with_loss,
     scenarios,
 };
-use quorate_txn::commit::{Body, Command, Commit, Config, Event, Outcome, Vote};
+use quorate_txn::commit::{Body, Command, Commit, Config, Event, Image, Outcome, Vote};
+
+use crate::cluster::{new_disk, start_new};
 
 const SECOND: Duration = Duration::from_secs(1);
 /// The bytes of a payload that needs no lock.
@@ -27,6 +29,9 @@ impl Workload for Transactions {
     type Node = Commit;
 
     fn start(&mut self, lab: &mut Lab<Commit>, id: NodeId) {
+        if lab.disk(id).is_none_or(|disk| *disk == Image::default()) {
+            lab.replace_disk(id, new_disk(id));
+        }
         lab.start(id, Config::new(id)).expect("the defaults are valid");
     }
 
@@ -47,7 +52,11 @@ impl Workload for Transactions {
             }
             Event::Decided { tag, outcome, .. } => ended.push((tag, outcome == Outcome::Commit)),
             Event::Refused { tag, .. } => ended.push((tag, false)),
-            Event::Prepare { .. } | Event::Recovered { .. } | Event::Noted { .. } => {}
+            Event::Recovered { .. }
+            | Event::EmptyWal
+            | Event::WalRejected { .. }
+            | Event::Prepare { .. }
+            | Event::Noted { .. } => {}
         }
     }
 }
@@ -139,7 +148,7 @@ pub(crate) fn inquiries_cause_few_copies_with_one_stream_per_message() {
 pub(crate) fn the_only_participant_gets_no_inquiry() {
     let [coordinator, participant, _] = IDS;
     let mut lab = Lab::<Commit>::new();
-    lab.start(coordinator, Config::new(coordinator)).expect("the defaults are valid");
+    start_new(&mut lab, Config::new(coordinator));
     lab.lose(|_, _, _| true);
     for _ in 0..2 {
         lab.submit(coordinator, Command::Begin { shares: vec![(participant, vec![7; 100_000].into())] });

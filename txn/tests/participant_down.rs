@@ -6,6 +6,7 @@ use quorate_machine::{Lab, NodeId};
 use quorate_txn::commit::{Body, Builder, Commit, Config, Event, Message, Outcome, Txn};
 
 use super::cluster::{begin_with, checkpoint, comply, forgetful, lab_of};
+use crate::cluster::{WAL, new_disk, start_new};
 
 const COORDINATOR: NodeId = NodeId(1);
 const HEALTHY: NodeId = NodeId(2);
@@ -44,16 +45,18 @@ fn assert_remembers_few(lab: &Lab<Commit>, id: NodeId, first: &[NodeId]) {
 
 fn start_coordinator(lab: &mut Lab<Commit>, is_cooperative: bool) {
     let builder = Builder::new(Config::new(COORDINATOR)).cooperative_termination(is_cooperative);
-    lab.start_with(COORDINATOR, |image, _, now| builder.start(image, now)).expect("the journal can be read");
+    lab.start_with(COORDINATOR, |image, seed, now| builder.start(image, seed, now))
+        .expect("the journal can be read");
 }
 
 /// `DOWN` votes yes and misses the outcome. Then 200 transactions run without it, across a restart of the
 /// coordinator, which uses no cooperative termination afterwards.
 fn run_without_one(first: &[NodeId], is_cooperative: bool) -> Lab<Commit> {
     let mut lab: Lab<Commit> = Lab::new();
+    lab.replace_disk(COORDINATOR, new_disk(COORDINATOR));
     start_coordinator(&mut lab, is_cooperative);
     for id in [HEALTHY, DOWN] {
-        lab.start(id, Config::new(id)).expect("an empty disk");
+        start_new(&mut lab, Config::new(id));
     }
     lab.lose(|from, to, message: &Message| {
         (from == DOWN || to == DOWN) && matches!(message.body, Body::Finish(_))
@@ -84,6 +87,7 @@ pub(crate) fn live_participants_forget_later_transactions() {
 pub(crate) fn a_transaction_begun_at_a_start_holds_back_no_other_participant() {
     for first in [&[COORDINATOR, DOWN][..], &[DOWN]] {
         let mut lab = lab_of([Config { open_max: 100, ..Config::new(HEALTHY) }]);
+        lab.replace_disk(COORDINATOR, new_disk(COORDINATOR));
         start_coordinator(&mut lab, false);
         begin(&mut lab, first);
 
@@ -191,7 +195,7 @@ fn the_watermark_waits_for_the_last_acknowledgement() {
     assert_eq!(remembered(&lab, HEALTHY), [txn(4)]);
 
     let body = Body::Prepare { share: "".into(), others: Vec::new() };
-    lab.send(COORDINATOR, HEALTHY, Message { oldest: txn(2).number, txn: txn(3), body });
+    lab.send(COORDINATOR, HEALTHY, Message { oldest: txn(2).number, txn: txn(3), wal: WAL, body });
     assert_eq!(lab.next_event(Duration::from_secs(1)), None);
     assert_eq!(remembered(&lab, HEALTHY), [txn(4)]);
 }

@@ -4,9 +4,10 @@
 use core::time::Duration;
 
 use quorate_machine::{Durable, Effect, Input, Lab, Machine, NodeId, OutboxOf, Seed, Time};
-use quorate_txn::commit::{Body, Command, Commit, Config, Event, Image, Message, Outcome, Txn, Vote};
+use quorate_txn::commit::{Body, Command, Commit, Config, Event, Message, Outcome, Txn, Vote};
 
 use super::cluster::{begin_with, comply, forgetful, lab_of};
+use crate::cluster::{WAL, new_disk};
 
 const COORDINATOR: NodeId = NodeId(1);
 /// The participant that votes yes, and receives no outcome from the coordinator.
@@ -61,7 +62,7 @@ pub(crate) fn an_in_doubt_participant_learns_an_abort_from_another_participant()
 #[test]
 pub(crate) fn a_frozen_process_answers_nothing_for_its_successor() {
     let mut frozen =
-        Commit::recover(Config::new(COORDINATOR), Image::default(), Seed::from_parts(1, 0), Time::ZERO)
+        Commit::recover(Config::new(COORDINATOR), new_disk(COORDINATOR), Seed::from_parts(1, 0), Time::ZERO)
             .expect("a good configuration");
     let mut out = OutboxOf::<Commit>::new();
     frozen.step(Time::ZERO, Input::Wake, &mut out);
@@ -73,7 +74,11 @@ pub(crate) fn a_frozen_process_answers_nothing_for_its_successor() {
         (INFORMED, successors_txn(INFORMED), Body::Finish(Outcome::Commit)),
         (INFORMED, successors_txn(INFORMED), Body::Finish(Outcome::Commit)),
     ] {
-        frozen.step(Time::ZERO, Input::Receive { from, message: Message { oldest: 0, txn, body } }, &mut out);
+        frozen.step(
+            Time::ZERO,
+            Input::Receive { from, message: Message { oldest: 0, txn, wal: WAL, body } },
+            &mut out,
+        );
         assert!(!out.drain().any(|effect| matches!(effect, Effect::Send { .. })));
     }
 }
@@ -118,7 +123,7 @@ pub(crate) fn a_duplicate_vote_does_not_turn_a_commit_into_an_abort() {
 
     // The network delivers the last yes twice.
     let oldest = lab.node(INFORMED).expect("it runs").oldest();
-    lab.send(INFORMED, COORDINATOR, Message { oldest, txn, body: Body::Voted(Vote::Yes) });
+    lab.send(INFORMED, COORDINATOR, Message { oldest, txn, wal: WAL, body: Body::Voted(Vote::Yes) });
     assert_eq!(outcomes_of(&mut lab, txn, 40), [(INFORMED, Outcome::Commit)]);
 
     // The next transaction carries the coordinator's watermark.

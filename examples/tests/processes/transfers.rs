@@ -1,4 +1,4 @@
-use std::{path::Path, time::Duration};
+use std::{cell::RefCell, collections::BTreeSet, path::Path, process::Command, time::Duration};
 
 use quorate_machine::{NodeId, Rng};
 use quorate_sim::{
@@ -16,14 +16,14 @@ use crate::{
 const ACCOUNTS: i64 = 20;
 const BALANCE: i64 = 100_000;
 
-/// The arguments are its id, its vote timeout in seconds, the addresses of all three nodes, and perhaps a database.
+/// The arguments are whether it is new, its id, its vote timeout in seconds, the addresses of all three nodes, and perhaps a database.
 #[tokio::main(flavor = "current_thread")]
 pub(crate) async fn run_node(arguments: &[&str]) {
-    let [id, seconds, a, b, c, database @ ..] = arguments else { panic!("{arguments:?}") };
+    let [is_new, id, seconds, a, b, c, database @ ..] = arguments else { panic!("{arguments:?}") };
     let addresses = [a, b, c].map(|address| address.parse().unwrap());
     let vote_timeout = Duration::from_secs(seconds.parse().unwrap());
     let config = Config { vote_timeout, ..Config::new(NodeId(id.parse().unwrap())) };
-    postgres::run(config, addresses, database.first().copied()).await.unwrap();
+    postgres::run(config, addresses, database.first().copied(), is_new.parse().unwrap()).await.unwrap();
 }
 
 /// Moves money from the accounts of one database to those of another, while the coordinator is killed many
@@ -51,8 +51,8 @@ pub(crate) fn no_money_is_lost(kills: u32) {
         if nth % 2 == 1 {
             participants[down] = None;
             let wrong = tempfile::tempdir().unwrap();
-            let stranger = nodes.start_in(wrong.path(), 2 + down);
-            stranger.lines().next().expect("it has cleaned up its database");
+            let mut stranger = Process::spawn(&mut nodes.command(wrong.path(), 2 + down, false));
+            assert!(!stranger.wait().success(), "it has started without its WAL");
         }
 
         for line in coordinator.lines() {
@@ -292,23 +292,28 @@ struct Nodes<'a> {
     addresses: [String; 3],
     databases: [String; 2],
     vote_timeout: Duration,
+    /// The processes that have run before.
+    started: RefCell<BTreeSet<usize>>,
 }
 
 impl<'a> Nodes<'a> {
     fn new(folder: &'a Path, databases: &[Database; 2]) -> Self {
         let addresses = free_addresses::<3>();
         let vote_timeout = Config::new(NodeId(1)).vote_timeout;
-        Self { folder, addresses, databases: databases.each_ref().map(Database::address), vote_timeout }
+        let databases = databases.each_ref().map(Database::address);
+        Self { folder, addresses, databases, vote_timeout, started: RefCell::default() }
     }
 
     fn start(&self, id: usize) -> Process {
-        self.start_in(self.folder, id)
+        let is_new = self.started.borrow_mut().insert(id);
+        Process::server(&mut self.command(self.folder, id, is_new)).0
     }
 
-    fn start_in(&self, folder: &Path, id: usize) -> Process {
+    fn command(&self, folder: &Path, id: usize, is_new: bool) -> Command {
         let database = id.checked_sub(2).map(|place| &self.databases[place]);
         let mut command = child("transfers");
-        command.arg(id.to_string()).arg(self.vote_timeout.as_secs().to_string());
-        Process::server(command.args(&self.addresses).args(database).current_dir(folder)).0
+        command.arg(is_new.to_string()).arg(id.to_string()).arg(self.vote_timeout.as_secs().to_string());
+        command.args(&self.addresses).args(database).current_dir(folder);
+        command
     }
 }

@@ -20,6 +20,7 @@ const COMMANDS: usize = 20;
 /// Submits the commands, and the responses to their events. Returns the events of the instance.
 fn run<M>(
     machine: &M::Config,
+    first: Option<M::Command>,
     command: impl Fn() -> M::Command,
     respond: impl Fn(&M::Event) -> Option<M::Command>,
 ) -> Vec<M::Event>
@@ -37,6 +38,9 @@ where
     let Some((leader, Event::Runs(true))) = lab.next_event(Duration::from_secs(10)) else {
         panic!("no leader")
     };
+    if let Some(first) = first {
+        lab.submit(leader, first);
+    }
     for _ in 0..COMMANDS {
         lab.submit(leader, command());
     }
@@ -60,11 +64,17 @@ where
 #[test]
 fn transactions_commit() {
     let begin = || commit::Command::Begin { shares: vec![(OWN, "x".into())] };
-    let events = run::<Commit>(&commit::Config::new(OWN), begin, |event| match *event {
-        commit::Event::Prepare { txn, .. } => Some(commit::Command::Vote { txn, vote: Vote::Yes }),
-        commit::Event::Finish { txn, .. } => Some(commit::Command::Done { txn }),
-        _ => None,
-    });
+    let events =
+        run::<Commit>(
+            &commit::Config::new(OWN),
+            Some(commit::Command::CreateWal),
+            begin,
+            |event| match *event {
+                commit::Event::Prepare { txn, .. } => Some(commit::Command::Vote { txn, vote: Vote::Yes }),
+                commit::Event::Finish { txn, .. } => Some(commit::Command::Done { txn }),
+                _ => None,
+            },
+        );
 
     let is_commit =
         |event: &&commit::Event| matches!(event, commit::Event::Decided { outcome: Outcome::Commit, .. });
@@ -81,7 +91,7 @@ fn sagas_end() {
 
     let config = saga::Config::new(OWN, vec![trip.plan()]);
     let begin = || trip.begin(&100).unwrap();
-    let events = run::<Executor>(&config, begin, |event| match event {
+    let events = run::<Executor>(&config, None, begin, |event| match event {
         executor::Event::Run(run) => Some(trip.execute_now((), run)),
         _ => None,
     });
@@ -139,6 +149,7 @@ fn start_coordinator(lab: &mut Lab<OnLeader<Commit>>) -> NodeId {
     }
 
     let (leader, _) = lab.next_event(Duration::from_secs(10)).unwrap();
+    lab.submit(leader, commit::Command::CreateWal);
     lab.run(Duration::from_secs(1));
     lab.take_events();
     leader
@@ -162,6 +173,18 @@ fn each_command_ends_in_one_event_with_its_tag() {
         let endings = events.iter().filter(|(_, event)| event.tag(commit::Event::tag) == Some(tag));
         assert_eq!(endings.count(), 1, "{tag:?} in {events:?}");
     }
+}
+
+#[test]
+fn the_id_of_the_wal_survives_a_failover() {
+    let mut lab = Lab::new();
+    let first = start_coordinator(&mut lab);
+    let wal = lab.node(first).unwrap().machine().unwrap().wal();
+    assert!(wal.is_some());
+
+    lab.crash(first);
+    let (second, _) = lab.next_event(Duration::from_secs(10)).unwrap();
+    assert_eq!(lab.node(second).unwrap().machine().unwrap().wal(), wal);
 }
 
 const LOST: NodeId = NodeId(21);
@@ -191,6 +214,7 @@ fn a_coordinator_outside_can_give_up_on_a_lost_participant() {
     let id = NodeId(20);
     let mut lab = Lab::<Outside<Commit>>::new();
     lab.start(id, (commit::Config::new(id), Group { id: OWN, members: IDS.into() })).unwrap();
+    lab.submit(id, commit::Command::CreateWal);
     lab.run(Duration::from_secs(1));
     lab.take_events();
 

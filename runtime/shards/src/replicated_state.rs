@@ -283,7 +283,7 @@ impl ReplicatedState {
     }
 
     pub(crate) fn snapshot(&mut self) -> Result<Bytes, Unreadable> {
-        let commit::Image { starts, committed, held, ended, forgotten } = self.commits.clone();
+        let commit::Image { starts, committed, held, ended, forgotten, .. } = self.commits.clone();
         let held = held.into_iter().map(|(txn, Held { share, others })| (txn, StoredHeld { share, others }));
         Ok(encode(&Snapshot {
             state: self.state.snapshot()?,
@@ -308,7 +308,14 @@ impl ReplicatedState {
         self.locks = locks.into_owned();
         self.range = range.into_owned();
         self.target = target.into_owned();
-        self.commits = commit::Image { starts, committed, held: held.collect(), ended, forgotten };
+        self.commits = commit::Image {
+            starts,
+            committed,
+            held: held.collect(),
+            ended,
+            forgotten,
+            ..commit::Image::default()
+        };
         self.state.restore(&state)
     }
 }

@@ -4,7 +4,9 @@ use core::time::Duration;
 use std::collections::VecDeque;
 
 use quorate_machine::{Effect, EffectOf, Input, Machine as _, NodeId, OutboxOf, Seed, Tag, Time};
-use quorate_txn::commit::{Body, Builder, Command, Commit, Config, Event, Image, Message, Txn, Vote};
+use quorate_txn::commit::{
+    Body, Builder, Command, Commit, Config, Event, Image, Message, Refusal, Txn, Vote,
+};
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -16,7 +18,7 @@ const SHARE_BYTES_MAX: usize = 8;
 
 /// Runs the script of a [`crate::cluster`], and also checks that:
 ///
-/// - the first event after a start, and no other, lists the prepared branches on the disk;
+/// - the first event of a node with a WAL, and no other, lists the prepared branches on the disk;
 /// - a branch is durable before the node votes yes, and while it is in doubt;
 /// - branches and open transactions stay within their limits.
 pub fn commit(data: &[u8]) {
@@ -88,12 +90,12 @@ impl Member for Caller {
 impl Protocol for Caller {
     type Machine = Commit;
 
-    fn start(&mut self, image: Image, _: Seed, now: Time) -> Commit {
+    fn start(&mut self, image: Image, seed: Seed, now: Time) -> Commit {
         self.has_recovered = false;
         self.owed.clear();
 
         let builder = Builder::new(self.config.clone()).cooperative_termination(self.is_cooperative);
-        builder.start(image, now).expect("an image of its own records")
+        builder.start(image, seed, now).expect("an image of its own records")
     }
 
     fn tag_of(event: &Event) -> Option<Tag> {
@@ -121,8 +123,9 @@ impl Protocol for Caller {
 impl Caller {
     fn on_event(&mut self, event: &Event, durable: &Image) {
         let is_recovery = matches!(event, Event::Recovered { .. });
-        assert_ne!(is_recovery, self.has_recovered, "{event:?} is out of order");
-        self.has_recovered = true;
+        let lacks_wal = matches!(event, Event::EmptyWal | Event::Refused { refusal: Refusal::EmptyWal, .. });
+        assert_ne!(is_recovery || lacks_wal, self.has_recovered, "{event:?} is out of order");
+        self.has_recovered |= is_recovery;
 
         match event {
             Event::Recovered { promised } => {
@@ -144,7 +147,11 @@ impl Caller {
                 self.owed.push_back(Command::Done { txn: *txn });
                 self.txns.push(*txn);
             }
-            Event::Decided { .. } | Event::Noted { .. } | Event::Refused { .. } => {}
+            Event::EmptyWal => self.owed.push_back(Command::CreateWal),
+            Event::Decided { .. }
+            | Event::WalRejected { .. }
+            | Event::Noted { .. }
+            | Event::Refused { .. } => {}
         }
     }
 

@@ -95,6 +95,7 @@ impl Application for Participant {
                 let vote = if self.votes % 9 == 0 { Vote::No } else { Vote::Yes };
                 Some(commit::Command::Vote { txn, vote })
             }
+            commit::Event::EmptyWal => Some(commit::Command::CreateWal), // no disk is lost here
             commit::Event::Finish { txn, .. } => Some(commit::Command::Done { txn }),
             _ => None,
         }

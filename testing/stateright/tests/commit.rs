@@ -6,11 +6,11 @@ use std::{
     time::Duration,
 };
 
-use quorate_machine::{NodeId, Tag, Time};
+use quorate_machine::{NodeId, Seed, Tag, Time};
 use quorate_stateright::{App, Cluster, Kind, World};
 use quorate_txn::{
     Bytes,
-    commit::{Builder, Command, Commit, Config, Event, Image, Outcome, Txn, Vote},
+    commit::{Builder, Command, Commit, Config, Event, Image, Outcome, Txn, Vote, Wal, WalId},
 };
 use stateright::Property;
 
@@ -149,7 +149,14 @@ impl App for Databases {
             ..Config::new(id)
         };
         let builder = Builder::new(config).cooperative_termination(is_cooperative);
-        builder.start(image, Time::ZERO).unwrap()
+
+        // The operator has created the WAL, or an earlier release has.
+        let seed = Seed::from_parts(0, 0);
+        if self.is_varied && id.0 % 2 == 1 {
+            return builder.without_wal_id().start(image, seed, Time::ZERO).unwrap();
+        }
+        let image = Image { own: Some(Wal { node: id, id: WalId(1 + id.0) }), ..image };
+        builder.start(image, seed, Time::ZERO).unwrap()
     }
 
     fn commands(&self, id: NodeId, kind: Kind) -> Vec<Command> {
@@ -196,6 +203,7 @@ impl App for Databases {
             Event::Finish { txn, outcome } => self.on_finish(id, txn, outcome),
             Event::Decided { txn, outcome, .. } => self.transactions.entry(txn).or_default().learn(outcome),
             Event::Noted { .. } | Event::Refused { .. } => {}
+            Event::EmptyWal | Event::WalRejected { .. } => unreachable!("no WAL is lost, but {event:?}"),
         }
     }
 

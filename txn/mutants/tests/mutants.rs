@@ -25,6 +25,8 @@ mod tests {
     pub(crate) mod late;
     pub(crate) mod limits;
     pub(crate) mod lost_participant;
+    pub(crate) mod lost_wal;
+    pub(crate) mod lost_wal_search;
     pub(crate) mod misread_values;
     pub(crate) mod other_scripts;
     pub(crate) mod outcomes;

@@ -7,10 +7,10 @@ use super::{Commit, Config, Image, RecoverError};
 ///
 /// ```
 /// use quorate_txn::commit::{Builder, Config, Image};
-/// use quorate_txn::{NodeId, Time};
+/// use quorate_txn::{NodeId, Seed, Time};
 ///
 /// let builder = Builder::new(Config::new(NodeId(1))).cooperative_termination(false);
-/// let node = builder.start(Image::default(), Time::ZERO)?;
+/// let node = builder.start(Image::default(), Seed::random(), Time::ZERO)?;
 /// assert_eq!(node.open(), 0);
 /// # Ok::<(), Box<dyn std::error::Error>>(())
 /// ```
@@ -19,12 +19,13 @@ use super::{Commit, Config, Image, RecoverError};
 pub struct Builder {
     config: Config,
     is_cooperative: bool,
+    has_wal_id: bool,
 }
 
 impl Builder {
     /// This configuration, with the defaults of the other settings.
     pub const fn new(config: Config) -> Self {
-        Self { config, is_cooperative: true }
+        Self { config, is_cooperative: true, has_wal_id: true }
     }
 
     /// Whether the participants of this node's transactions may ask each other for the outcome. Default:
@@ -40,14 +41,24 @@ impl Builder {
         self
     }
 
-    /// Starts the node from the image of its WAL. Only a node that has never run may start from an empty
-    /// image.
+    /// Treats an empty image as an existing WAL with the id zero. The caller must guarantee that no node id ever has a
+    /// second WAL. For `quorate-shards`; not part of the public API.
+    #[doc(hidden)]
+    pub const fn without_wal_id(mut self) -> Self {
+        self.has_wal_id = false;
+        self
+    }
+
+    /// Starts the node from the image of its WAL.
     ///
     /// # Errors
-    /// If the configuration is invalid.
-    pub fn start(self, image: Image, now: Time) -> Result<Commit, RecoverError> {
-        let mut node = Commit::recover(self.config, image, Seed::from_parts(0, 0), now)?;
+    /// If the configuration is invalid, or the WAL belongs to another node.
+    pub fn start(self, image: Image, seed: Seed, now: Time) -> Result<Commit, RecoverError> {
+        let mut node = Commit::recover(self.config, image, seed, now)?;
         node.is_cooperative = self.is_cooperative;
+        if !self.has_wal_id {
+            node.uncreated = None;
+        }
         Ok(node)
     }
 }

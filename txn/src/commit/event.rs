@@ -56,21 +56,44 @@ pub enum Command {
     Forget {
         /// The coordinator.
         node: NodeId,
-        /// A value that [`Commit::oldest`](super::Commit::oldest) has returned on that node. With a higher one,
-        /// participants can reach different outcomes.
+        /// A value that [`Commit::oldest`](super::Commit::oldest) has returned on that node, with the WAL that this
+        /// node has met. With a higher one, participants can reach different outcomes.
         below: u64,
     },
+    /// Creates the write-ahead log (WAL) of a new node, with a random id. It ends in [`Event::Noted`] once that is durable.
+    /// A node that has a WAL rejects it.
+    ///
+    /// **Submit it only if an operator has said that this node id has never run**, and never just because the WAL is empty.
+    /// The node would have forgotten its votes, so [`Event::Recovered`] would make you roll back what others commit.
+    #[doc(alias("init", "format", "bootstrap"))]
+    CreateWal,
 }
 
 /// An event for the local caller.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Event {
-    /// Always the first event after a start. It lists the transactions for which this node has voted yes, and
-    /// which it has not finished. Roll back everything else that you have prepared, since no outcome will
+    /// The first event after a start, unless the WAL is [empty](Self::EmptyWal). It lists the transactions for which this
+    /// node has voted yes, and which it has not finished.
+    ///
+    /// Roll back everything else that you have prepared, since no outcome will
     /// come for it.
     Recovered {
         /// The prepared transactions, each with this node's payload.
         promised: Vec<(Txn, Bytes)>,
+    },
+    /// The first event after a start with an empty write-ahead log (WAL). The node ignores messages, and rejects commands.
+    ///
+    /// If the node is new, submit [`Command::CreateWal`], and [`Recovered`](Self::Recovered) follows. Otherwise stop with an
+    /// error, and keep what you have prepared: the path of the WAL is wrong, or its disk is lost.
+    EmptyWal,
+    /// A participant ignores this node's transactions, because it has met another WAL under the same node id. This comes at
+    /// most once per start. Transactions with that participant abort, or get no outcome if it is their only one.
+    ///
+    /// Restart with the WAL that the participant knows. If that is lost, this node needs a new id, and the transactions of the
+    /// lost WAL stay in doubt.
+    WalRejected {
+        /// The participant.
+        by: NodeId,
     },
     /// Phase 1: prepare this branch, and respond with [`Command::Vote`]. It may come again after a crash.
     Prepare {
@@ -122,7 +145,11 @@ impl Event {
     pub const fn tag(&self) -> Option<Tag> {
         match self {
             Self::Decided { tag, .. } | Self::Noted { tag } | Self::Refused { tag, .. } => Some(*tag),
-            Self::Recovered { .. } | Self::Prepare { .. } | Self::Finish { .. } => None,
+            Self::Recovered { .. }
+            | Self::EmptyWal
+            | Self::WalRejected { .. }
+            | Self::Prepare { .. }
+            | Self::Finish { .. } => None,
         }
     }
 }
@@ -156,4 +183,10 @@ pub enum Refusal {
     /// [`Command::GiveUpOn`] names this node, which is not lost.
     #[error("a node cannot give up on itself")]
     OwnId,
+    /// The node has started with an [empty WAL](Event::EmptyWal).
+    #[error("the WAL is empty; correct its path, or submit `CreateWal` if this node id has never run")]
+    EmptyWal,
+    /// [`Command::CreateWal`] was submitted to a node that has a WAL.
+    #[error("the node has a WAL already; submit `CreateWal` only at its first start")]
+    WalExists,
 }

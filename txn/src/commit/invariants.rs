@@ -27,6 +27,10 @@ pub(super) fn confirmed_by(input: &InputOf<Commit>, out: &OutboxOf<Commit>) -> O
 impl Commit {
     pub(super) fn check_invariants(&self, confirmed: Option<Ticket>) {
         assert!(self.begun <= BEGUN_MAX, "a transaction number has spilled into the count of starts");
+        assert!(
+            self.uncreated.is_none() || self.image.is_empty(),
+            "a record precedes the creation of the WAL"
+        );
         assert!(self.local.is_empty(), "a local message waits");
         assert!(self.outcomes.len() <= self.ends_max(), "too many outcomes are remembered");
         if let Some((ticket, _)) = self.after_sync.front() {

@@ -15,6 +15,7 @@ const MILLI: Duration = Duration::from_millis(1);
 
 fn start(lab: &mut Lab<Commit>, id: NodeId) {
     lab.start(id, Config { forget_at_once: true, ..Config::new(id) }).expect("a valid disk");
+    lab.submit(id, Command::CreateWal); // a restarted node rejects it
     lab.run(100 * MILLI);
 }
 
@@ -56,7 +57,11 @@ fn assert_commits(lab: &mut Lab<Commit>, transactions: usize, branches: usize) -
                 assert_eq!(outcome, Outcome::Commit, "{txn}");
                 committed.push(txn);
             }
-            Event::Recovered { .. } | Event::Noted { .. } | Event::Refused { .. } => {}
+            Event::Recovered { .. }
+            | Event::EmptyWal
+            | Event::WalRejected { .. }
+            | Event::Noted { .. }
+            | Event::Refused { .. } => {}
         }
     }
 

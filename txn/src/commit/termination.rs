@@ -8,6 +8,7 @@ use super::{
     node::Commit,
     participant::Branch,
     timer::Timer,
+    wal::WalId,
 };
 
 impl Commit {
@@ -37,7 +38,7 @@ impl Commit {
     }
 
     /// Handles the inquiry of an in-doubt participant, or of a coordinator that waits for a vote.
-    pub(super) fn on_inquiry(&mut self, from: NodeId, txn: Txn, out: &mut OutboxOf<Self>) {
+    pub(super) fn on_inquiry(&mut self, from: NodeId, txn: Txn, wal: WalId, out: &mut OutboxOf<Self>) {
         let is_own = txn.node == self.config.id;
         let outcome = if is_own { self.outcome_of(txn.number) } else { self.known_outcome(txn) };
         if let Some(outcome) = outcome {
@@ -46,8 +47,8 @@ impl Commit {
             self.on_early_inquiry(from, txn.number, out);
         } else if !self.branches.contains_key(&txn) {
             // This node may be able to reach the coordinator although the sender cannot. The sender will
-            // retry.
-            self.send(txn.node, txn, Body::Ask, out);
+            // retry. This node may not have met the coordinator, so the WAL id is the sender's.
+            out.send(txn.node, self.message(txn.node, txn, wal, Body::Ask));
         }
     }
 

@@ -4,7 +4,7 @@ use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{DefaultHasher, Hash, Hasher};
 
-use quorate_machine::{Durable, Effect, Input, InputOf, Machine, NodeId, OutboxOf, Tag, Ticket, Time};
+use quorate_machine::{Durable, Effect, Input, InputOf, Machine, NodeId, OutboxOf, Seed, Tag, Ticket, Time};
 use quorate_txn::commit::{
     Body, Builder, Command, Commit, Config, Event, Image, Message, Outcome, Record, Txn, Vote,
 };
@@ -79,7 +79,8 @@ impl Process {
             ..Config::new(id)
         };
         let builder = Builder::new(config).cooperative_termination(scope.is_cooperative);
-        let machine = builder.start(disk.clone(), Time::ZERO).expect("a valid configuration");
+        let machine =
+            builder.start(disk.clone(), Seed::from_parts(0, 0), Time::ZERO).expect("a valid configuration");
 
         let out = OutboxOf::<Commit>::new();
         Self { scope, id, machine, out, now: Time::ZERO, disk, unsynced: Vec::new(), caller }
@@ -216,6 +217,7 @@ impl Process {
                 }
             }
             Event::Recovered { .. } | Event::Noted { .. } | Event::Refused { .. } => {}
+            Event::EmptyWal | Event::WalRejected { .. } => unreachable!("no WAL is lost, but {event:?}"),
         }
     }
 }

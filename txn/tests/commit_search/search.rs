@@ -8,10 +8,11 @@ use std::{array, rc::Rc};
 
 use foldhash::fast::FixedState;
 use indexmap::IndexMap;
-use quorate_txn::commit::{Image, Outcome, Record};
+use quorate_txn::commit::{Outcome, Record};
 
 use super::process::{Action, BACKOFF_MAX, Caller, Envelope, Process};
 use super::{A, B, C, DOWN, Scope};
+use crate::cluster::new_disk;
 
 /// A search that finds more states than this fails.
 const STATES_MAX: usize = 12_000_000;
@@ -63,7 +64,7 @@ struct Search {
 pub(super) fn assert_safe(scope: Scope) {
     let mut search = Search::default();
     let processes = [A, B, C, DOWN].map(|id| {
-        let mut process = Process::start(scope, id, Image::default(), Caller::default());
+        let mut process = Process::start(scope, id, new_disk(id), Caller::default());
         process.act(Action::Wait(BACKOFF_MAX), &mut Vec::new());
         process.act(Action::Sync, &mut Vec::new());
         search.intern(process)

@@ -8,10 +8,10 @@ use std::{
 };
 
 use quorate_machine::{
-    Effect, EffectOf, Input, InputOf, Machine as _, NodeId, Outbox, OutboxOf, Tag, Ticket, Time,
+    Effect, EffectOf, Input, InputOf, Machine as _, NodeId, Outbox, OutboxOf, Seed, Tag, Ticket, Time,
 };
 use quorate_replica::Unreadable;
-use quorate_txn::commit::{self, Command, Commit, Outcome, Txn, Vote};
+use quorate_txn::commit::{self, Command, Commit, Outcome, Txn, Vote, WalId};
 
 use super::{Event, Group, Out};
 use crate::{
@@ -86,6 +86,10 @@ impl Group {
         message: commit::Message,
         out: &mut Out,
     ) -> Result<(), Unreadable> {
+        // No shard sends an id, and a snapshot has no place for one.
+        if message.wal != WalId::ZERO {
+            return Ok(());
+        }
         self.step_commit(Input::Receive { from: participant_id(from), message }, out)
     }
 
@@ -224,7 +228,12 @@ impl Group {
                     self.answer(call, Answer::Again, out);
                 }
             }
-            Effect::Emit(commit::Event::Recovered { .. } | commit::Event::Noted { .. }) => {}
+            Effect::Emit(
+                commit::Event::Recovered { .. }
+                | commit::Event::EmptyWal
+                | commit::Event::WalRejected { .. }
+                | commit::Event::Noted { .. },
+            ) => {}
         }
         Ok(None)
     }
@@ -244,10 +253,12 @@ impl Group {
             };
 
             // With cooperative termination, a shard that is down would make the others remember all later
-            // transactions.
+            // transactions. A shard has only one log, which is never lost or started again, so it needs neither a WAL id
+            // nor a seed for one.
             let commit = commit::Builder::new(config)
                 .cooperative_termination(false)
-                .start(self.replicated.commits.clone(), self.clock.now())
+                .without_wal_id()
+                .start(self.replicated.commits.clone(), Seed::from_parts(0, 0), self.clock.now())
                 .map_err(|why| Unreadable::because(format!("two-phase commit cannot be recovered: {why}")))?;
 
             *transactions = Some(Box::new(Transactions {

@@ -88,7 +88,11 @@ impl Demo for TwoPhaseDemo {
                 context
                     .add_caption(Importance::Failure, format_args!("{id} rejects the request: {refusal}."));
             }
-            Event::Recovered { .. } | Event::Noted { .. } => {}
+            // No disk is lost here, so the node is new.
+            Event::EmptyWal => {
+                context.submit(Command::CreateWal);
+            }
+            Event::Recovered { .. } | Event::WalRejected { .. } | Event::Noted { .. } => {}
         }
     }
 
@@ -118,6 +122,7 @@ impl Demo for TwoPhaseDemo {
             Body::Finished => Label::new(MessageKind::Accept, "Decision acknowledged."),
             Body::Ask => Label::new(MessageKind::Request, "Request for the decision."),
             Body::Withdraw => Label::new(MessageKind::Reject, "Request to withdraw the vote."),
+            Body::OtherWal => Label::new(MessageKind::Reject, "The coordinator has another WAL than before."),
         }
     }
 }

@@ -19,6 +19,9 @@ impl Workload for Cluster {
         trial.vary("open_max", &mut config.open_max);
 
         lab.start(id, config)?;
+        if lab.node(id).is_some_and(|node| node.wal().is_none()) {
+            lab.submit(id, Command::CreateWal);
+        }
         Ok(())
     }
 

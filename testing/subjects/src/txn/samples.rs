@@ -10,7 +10,7 @@ use quorate_sim::{
     laws::{Encoded, Golden, Scripted, below, some_node},
 };
 use quorate_txn::{
-    commit::{self, Body, Commit, Outcome, Txn, Vote},
+    commit::{self, Body, Commit, Outcome, Txn, Vote, Wal, WalId},
     saga::{
         self, End, Key, Report, Saga,
         executor::{self, Executor},
@@ -19,7 +19,10 @@ use quorate_txn::{
 };
 
 use super::{limits::Limits, three_phase::Sites, transfers::Transfers, trips::Trips, vms::Vms};
-use crate::properties::{SettingsGenerator, encode, round_trip, survives_encoding};
+use crate::{
+    observe::image,
+    properties::{SettingsGenerator, encode, round_trip, survives_encoding},
+};
 
 /// A node numbers the transactions of its first incarnation from here on.
 const FIRST_INCARNATION: u64 = 1 << 32;
@@ -30,6 +33,17 @@ fn random_txn(g: &mut Gen, node: &Commit) -> Txn {
     let known = if in_doubt.is_some() && below(g, 3) == 0 { in_doubt } else { None };
     let number = if below(g, 16) == 0 { u64::arbitrary(g) } else { FIRST_INCARNATION + 1 + below(g, 4) };
     known.unwrap_or(Txn { node: some_node(g, 5), number })
+}
+
+/// Usually the same WAL for each coordinator, which is zero for some.
+fn random_wal(g: &mut Gen, node: &Commit, coordinator: NodeId) -> WalId {
+    if below(g, 16) == 0 {
+        return WalId(below(g, 3));
+    }
+    match image(node).own {
+        Some(own) if own.node == coordinator => own.id,
+        _ => WalId(coordinator.0 % 2),
+    }
 }
 
 fn random_vote(g: &mut Gen) -> Vote {
@@ -47,7 +61,7 @@ fn random_share(g: &mut Gen) -> Bytes {
 
 impl Scripted for Transfers {
     fn message(&self, g: &mut Gen, near: &Commit) -> commit::Message {
-        let body = match below(g, 8) {
+        let body = match below(g, 9) {
             0 | 1 => {
                 let others = (0..below(g, 3)).map(|_| some_node(g, 5)).collect();
                 Body::Prepare { share: random_share(g), others }
@@ -56,12 +70,24 @@ impl Scripted for Transfers {
             4 => Body::Finish(random_outcome(g)),
             5 => Body::Finished,
             6 => Body::Ask,
-            _ => Body::Withdraw,
+            7 => Body::Withdraw,
+            _ => Body::OtherWal,
         };
-        commit::Message { oldest: FIRST_INCARNATION + below(g, 5), txn: random_txn(g, near), body }
+        let txn = random_txn(g, near);
+        commit::Message {
+            oldest: FIRST_INCARNATION + below(g, 5),
+            txn,
+            wal: random_wal(g, near, txn.node),
+            body,
+        }
     }
 
     fn plausible_command(&self, g: &mut Gen, near: &Commit) -> commit::Command {
+        let creations = if near.wal().is_none() { 28 } else { 1 };
+        if below(g, 32) < creations {
+            return commit::Command::CreateWal;
+        }
+
         let txn = random_txn(g, near);
         match below(g, 10) {
             0 | 1 => self.command(0, &mut Rng::new(u64::arbitrary(g))),
@@ -121,6 +147,7 @@ impl Scripted for Transfers {
             ("finished", Body::Finished),
             ("ask", Body::Ask),
             ("withdraw", Body::Withdraw),
+            ("other wal", Body::OtherWal),
         ];
 
         let records = [
@@ -130,13 +157,17 @@ impl Scripted for Transfers {
             ("prepared", commit::Record::Prepared { txn, share, others }),
             ("finished", commit::Record::Finished { txn, outcome: Outcome::Commit }),
             ("forgotten", commit::Record::Forgotten { node: NodeId(2), below: 300 }),
+            ("created", commit::Record::Created(Wal { node: NodeId(2), id: WalId(300) })),
+            ("met", commit::Record::Met(Wal { node: NodeId(2), id: WalId(300) })),
         ];
 
         let mut golden = Golden::in_file("tests/golden/commit.hex");
         for (kind, body) in bodies {
-            let message = commit::Message { oldest: 3, txn, body };
+            let message = commit::Message { oldest: 3, txn, wal: WalId::ZERO, body };
             golden = golden.sample(format!("message {kind}"), encode(&message));
         }
+        let message = commit::Message { oldest: 3, txn, wal: WalId(300), body: Body::Ask };
+        golden = golden.sample("message of a wal", encode(&message));
         for (kind, record) in records {
             golden = golden.sample(format!("record {kind}"), encode(&record));
         }

@@ -15,7 +15,7 @@ use quorate_sim::{
 };
 use quorate_txn::commit::{
     Body, Builder, Command, Commit, Config, Event, Image, Message, Outcome, Record, RecoverError, Refusal,
-    Txn, Vote,
+    Txn, Vote, WalId,
 };
 
 pub use self::account::Account;
@@ -73,7 +73,10 @@ impl Subject for Transfers {
         let is_cooperative = plan.seed % 3 > 0 || Rng::new(seed.number()).below(3) == 0;
         let config =
             Config { forget_at_once: has_careless_callers(plan) && seed.number() % 2 == 0, ..config };
-        Builder::new(config).cooperative_termination(is_cooperative).start(image, now)
+        let is_old = has_old_wal(plan, config.id);
+        let builder = Builder::new(config).cooperative_termination(is_cooperative);
+        let builder = if is_old { builder.without_wal_id() } else { builder };
+        builder.start(image, seed, now)
     }
 
     fn app(&self, _: NodeId, plan: &Plan) -> Account {
@@ -253,6 +256,11 @@ const fn has_careless_callers(plan: &Plan) -> bool {
     plan.seed % 7 == 6
 }
 
+/// Whether the node's WAL has the id zero, as if an earlier release had created it.
+const fn has_old_wal(plan: &Plan, id: NodeId) -> bool {
+    plan.seed % 13 < 4 && id.0 % 2 == 1
+}
+
 /// Whether the applications also begin transactions with [`LOST`], and give up on it.
 fn has_lost_participant(plan: &Plan) -> bool {
     plan.seed % 11 == 10 && broken_link(plan).is_none()
@@ -409,6 +417,11 @@ impl DurableMessages {
             return false;
         }
 
+        // A crash must not free the id of a WAL that others have met.
+        if is_coordinator && message.wal != disk.own.map_or(WalId::ZERO, |own| own.id) {
+            return false;
+        }
+
         let decides_alone = !is_coordinator && self.one_phase.contains(&txn);
         let is_applied = self.applied.contains(&txn);
         let is_prepared = disk.held.contains_key(&txn);
@@ -434,6 +447,8 @@ impl DurableMessages {
             // A participant passes on what the coordinator has sent, as an outcome or as a watermark.
             Body::Finish(Outcome::Commit | Outcome::Abort) => true,
             Body::Finished => !is_prepared,
+            // No plan replaces a WAL.
+            Body::OtherWal => false,
         }
     }
 }

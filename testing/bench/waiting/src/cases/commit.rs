@@ -74,6 +74,9 @@ fn begin_with(other: usize) -> Command {
 
 /// Votes yes, and finishes immediately. A transaction waits until [`PARTICIPANT`] has its outcome.
 fn participate(net: &mut Net<Commit>, node: usize, event: &Event) -> usize {
+    if *event == Event::EmptyWal {
+        net.submit(node, Command::CreateWal);
+    }
     if let Event::Prepare { txn, .. } = *event {
         net.submit(node, Command::Vote { txn, vote: Vote::Yes });
     }

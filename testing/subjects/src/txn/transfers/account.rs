@@ -77,7 +77,14 @@ impl App<Commit> for Account {
             Event::Decided { .. } if self.has_lost_participant && answers.rng().below(2) == 0 => {
                 involve_lost_participant(answers);
             }
-            Event::Decided { .. } | Event::Noted { .. } | Event::Refused { .. } => {}
+            // No plan loses a disk, so the node is new, or has crashed before its WAL was durable.
+            Event::EmptyWal => {
+                answers.submit(Command::CreateWal);
+            }
+            Event::Decided { .. }
+            | Event::WalRejected { .. }
+            | Event::Noted { .. }
+            | Event::Refused { .. } => {}
         }
     }
 }

@@ -16,7 +16,7 @@ pub(super) fn measure(group: &mut Group<'_>) {
     group.bench("saga of 3 steps, compensated", OPERATIONS, executor, |lab| sagas(lab, false));
     for clients in [1, 64] {
         let name = format!("2PC with 2 participants, {clients} in flight");
-        group.bench(&name, OPERATIONS, || cluster(commit::Config::new), |lab| transactions(lab, clients));
+        group.bench(&name, OPERATIONS, new_nodes, |lab| transactions(lab, clients));
     }
 }
 
@@ -43,6 +43,16 @@ fn sagas(lab: &mut Lab<Executor>, can_pay: bool) {
         matches!(event, Event::Ended { outcome, .. } if outcome.is_ok() == can_pay)
     });
     assert_eq!(calls, OPERATIONS * if can_pay { 3 } else { 5 });
+}
+
+fn new_nodes() -> Lab<Commit> {
+    let mut lab = cluster(commit::Config::new);
+    for id in NODES {
+        lab.submit(id, commit::Command::CreateWal);
+    }
+    lab.run(std::time::Duration::from_secs(1));
+    lab.take_events();
+    lab
 }
 
 fn transactions(lab: &mut Lab<Commit>, clients: usize) {
