@@ -37,6 +37,8 @@ pub(crate) struct Lab {
     awaited: BTreeMap<u64, BTreeSet<u64>>,
     /// The total size of the delivered messages.
     pub(crate) bytes: usize,
+    /// Whether messages lose the mark of a new disk, which 0.1.13 does not send.
+    pub(crate) strips_marks: bool,
 }
 
 impl Lab {
@@ -53,6 +55,7 @@ impl Lab {
             events: vec![],
             awaited: BTreeMap::new(),
             bytes: 0,
+            strips_marks: false,
         };
         lab.net.lose(|_, _, _| true);
         for id in 1..=nodes {
@@ -87,7 +90,12 @@ impl Lab {
         }
     }
 
-    pub(crate) fn receive(&mut self, from: u64, to: u64, message: Message) {
+    pub(crate) fn receive(&mut self, from: u64, to: u64, mut message: Message) {
+        if let Message::Ask { round, .. } | Message::Answer { round, .. } = &mut message {
+            if self.strips_marks {
+                *round &= !IS_NEW_DISK;
+            }
+        }
         if matches!(message, Message::Answer { .. }) {
             self.awaited.entry(to).or_default().remove(&from);
         }
@@ -426,6 +434,7 @@ pub(crate) const KIND_MASK: u64 = 0b111 << 61;
 pub(crate) const ONE_CHUNK: u64 = 0b000 << 61;
 pub(crate) const GAP: u64 = 0b101 << 61;
 pub(crate) const TRANSFER: u64 = 0b110 << 61;
+const IS_NEW_DISK: u64 = 1 << 60;
 /// The round of a response with a push that is sent again.
 pub(crate) const RESENT_PUSH: u64 = GAP | (1 << 57);
 

@@ -20,9 +20,16 @@ fn deliver_link(lab: &mut Lab, from: u64, to: u64) {
     lab.deliver(|envelope| envelope.from == from && envelope.to == to);
 }
 
+/// Nodes that do not mark a new disk. Otherwise a reader would discard the responses that these tests are about.
+fn without_marks(nodes: u64) -> Lab {
+    let mut lab = Lab::new(nodes);
+    lab.strips_marks = true;
+    lab
+}
+
 /// The link from the third node to the reader is slow, so the writer's push arrives before its base state.
 fn with_an_early_push() -> Lab {
-    let mut lab = Lab::new(3);
+    let mut lab = without_marks(3);
     lab.put(THIRD, "other", "value", &nobody());
     lab.deliver(|envelope| !envelope.involves(READER));
     lab.submit(WRITER, put("key", Some("early"), Copies::Majority, &nobody()));
@@ -135,7 +142,7 @@ fn a_lost_write_that_the_peer_gets_back_does_not_count_for_its_old_response() {
 
 #[test]
 pub(crate) fn a_read_does_not_count_a_state_that_was_lost_during_a_sync() {
-    let mut lab = Lab::new(3);
+    let mut lab = without_marks(3);
     lab.delay_disk(READER, Duration::from_secs(1));
     lab.submit(WRITER, put("key", Some("early"), Copies::Majority, &nobody()));
     deliver_link(&mut lab, WRITER, READER);
@@ -293,10 +300,10 @@ pub(crate) fn a_lost_state_does_not_count_if_that_of_an_earlier_disk_waits_behin
 }
 
 /// Returns the outcome of a read, during which another read returns "b" and a disk is lost. The node of that disk is silent
-/// for twice `give_up_after`, which is more than the checklist for drivers demands.
+/// for twice `give_up_after`, which is more than a node of 0.1.13 must be.
 fn read_while_a_disk_is_replaced(is_reader_stalled: bool) -> Event {
     let [reader, neighbor, wiped, fourth, fifth] = [1, 2, 3, 4, 5];
-    let mut lab = Lab::new(5);
+    let mut lab = without_marks(5);
 
     // Two nodes have "a". A third one responds to the read, but lacks that value.
     lab.put(reader, "key", "a", &nobody());
