@@ -112,6 +112,7 @@ impl Subject for Transfers {
             Box::new(Atomicity::default()),
             Box::new(DurableCommits::default()),
             Box::new(DurableMessages::default()),
+            Box::new(InquiriesAreAllowed::default()),
             Box::new(RefusalsAreDue::default()),
         ]
     }
@@ -471,6 +472,42 @@ impl Invariant<Transfers> for DurableMessages {
             }
             if !self.is_durable(step.node, disk, message) {
                 return Err(format!("{} sends {message:?}, but its disk has {disk:?}", step.node));
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Without cooperative termination, a participant forgets a commit early, and would then report it as aborted. So no
+/// request of such a transaction names another participant.
+#[derive(Debug, Default)]
+struct InquiriesAreAllowed {
+    /// The transactions whose participants may ask each other.
+    cooperative: BTreeSet<Txn>,
+}
+
+impl Invariant<Transfers> for InquiriesAreAllowed {
+    fn name(&self) -> &'static str {
+        "participants ask only those that remember"
+    }
+
+    fn after(&mut self, _: &View<'_, Transfers>, step: &Step<'_, Transfers>) -> Result<(), String> {
+        for effect in step.effects {
+            match effect {
+                Effect::Send { message: Message { txn, body: Body::Prepare { others, .. }, .. }, .. }
+                    if others.iter().any(|other| *other != txn.node) =>
+                {
+                    self.cooperative.insert(*txn);
+                }
+                Effect::Persist { record: Record::Committed { number, participants }, .. } => {
+                    let txn = Txn { node: step.node, number: *number };
+                    if is_marked_uncooperative(participants) && self.cooperative.contains(&txn) {
+                        return Err(format!(
+                            "the participants of {txn} may ask each other, but forget early"
+                        ));
+                    }
+                }
+                _ => {}
             }
         }
         Ok(())
