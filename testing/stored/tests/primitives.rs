@@ -7,6 +7,7 @@ use std::{sync::mpsc, time::Duration};
 use bytes::Bytes;
 use quorate_journal::ReadOnlyFolder;
 use quorate_machine::{Durable, Lab, NodeId, Seed};
+use quorate_txn::commit::Commit;
 use quorate_wire::Postcard;
 use serde::{Serialize, de::DeserializeOwned};
 
@@ -234,13 +235,30 @@ fn assert_compensations_get_their_inputs(data: &str) {
 
 #[test]
 fn a_decision_without_cooperative_termination_reaches_each_participant() {
-    assert_decision_reaches_participants("c3b4687a/commit");
-    assert_decision_reaches_participants("117ec2b6/commit");
+    assert_decision_reaches_participants(stored("c3b4687a/commit", &NODES));
+    assert_decision_reaches_participants(stored("117ec2b6/commit", &NODES));
 }
 
-fn assert_decision_reaches_participants(data: &str) {
-    use quorate_txn::commit::{Command, Commit, Config, Event, Outcome};
-    let mut lab = stored::<Commit>(data, &NODES);
+#[test]
+fn a_decision_of_a_wal_with_an_id_reaches_each_participant() {
+    use quorate_txn::commit::{Image, Record};
+    let bytes = std::fs::read(path_of("d9e210c1/commit.records")).unwrap();
+    let checkpoints: Vec<Vec<Record>> = postcard::from_bytes(&bytes).unwrap();
+
+    let mut lab = Lab::new();
+    for (id, records) in NODES.into_iter().zip(checkpoints) {
+        let mut image = Image::default();
+        for record in records {
+            Commit::absorb(&mut image, record).unwrap();
+        }
+        assert_eq!(image.own.map(|wal| wal.node), Some(id));
+        lab.replace_disk(id, image);
+    }
+    assert_decision_reaches_participants(lab);
+}
+
+fn assert_decision_reaches_participants(mut lab: Lab<Commit>) {
+    use quorate_txn::commit::{Command, Config, Event, Outcome};
     for id in NODES {
         lab.start(id, Config::new(id)).unwrap();
     }
