@@ -75,8 +75,7 @@ pub enum Event {
     /// The first event after a start, unless the WAL is [empty](Self::EmptyWal). It lists the transactions for which this
     /// node has voted yes, and which it has not finished.
     ///
-    /// Roll back everything else that you have prepared, since no outcome will
-    /// come for it.
+    /// Roll back everything else that you have prepared, since no outcome will come for it.
     Recovered {
         /// The prepared transactions, each with this node's payload.
         promised: Vec<(Txn, Bytes)>,
