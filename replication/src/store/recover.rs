@@ -1,6 +1,6 @@
 use alloc::{collections::VecDeque, vec::Vec};
 
-use quorate_machine::{Aside, Clock, Durable, Rng, Seed, Time};
+use quorate_machine::{Aside, Clock, Durable, NodeId, Rng, Seed, Time};
 use thiserror::Error;
 
 use super::{
@@ -33,6 +33,13 @@ pub enum RecoverError {
     /// The write-ahead log belongs to another node.
     #[error("the journal belongs to another node")]
     OtherNode,
+    /// [`Config::members`] lacks more than one member of this node's last start. They can be the only nodes that have a
+    /// stored write. Remove them one at a time, or empty the disk if this node returns after its own removal.
+    #[error("the members {removed:?} were removed at once, which can lose writes; remove one at a time")]
+    SeveralRemoved {
+        /// The members that the list lacks.
+        removed: Vec<NodeId>,
+    },
 }
 
 impl Durable for Store {
@@ -50,12 +57,18 @@ impl Durable for Store {
             return Err(RecoverError::OtherNode);
         }
 
+        let mut removed = image.others.clone();
+        removed.retain(|id| !config.members.contains(id));
+        if removed.len() > 1 {
+            return Err(RecoverError::SeveralRemoved { removed });
+        }
+
         let mut rng = Rng::new(seed.number());
         image.keys.rehash(rng.draw());
         let rounds = Rounds::new(&mut rng);
         // With this target, a write that was held back needs at least half of `give_up_after` to be admitted.
         let writes = Window::new(FIRST_WRITE_WINDOW, config.give_up_after / 3);
-        let mut peers: Vec<_> = config.others().map(Peer::new).collect();
+        let mut peers: Vec<_> = config.others().map(|id| Peer::new(id, &image)).collect();
         peers.sort_by_key(|peer| peer.id);
         let anti_entropy_at = now + config.compare_every;
 

@@ -96,7 +96,6 @@ impl<A: App> Cluster<A> {
 
     /// Restarts a node with an empty disk.
     pub(crate) fn lose_disk(&self, world: &mut World<A>, id: Id) {
-        self.pause_all(world, A::DOWNTIME);
         if A::FORBIDS_LATE_MESSAGES {
             world.lose_messages(|from, _| from == id);
         }
