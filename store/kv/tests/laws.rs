@@ -11,7 +11,7 @@ use quorate_kv::{
 use quorate_machine::{EffectOf, NodeId, Rng, Tag};
 use quorate_quorum::Voters;
 use quorate_raft::{
-    Batches, Body, Entries, Entry, Index, LogId, Message, Payload, Record, Role, Status, Term,
+    Batches, Body, Entries, Entry, Envelope, Image, Index, LogId, Message, Payload, Record, Role, Status, Term,
 };
 use quorate_sim::{
     Plan, Subject,
@@ -40,6 +40,11 @@ impl Subject for Kv {
         }
     }
 
+    /// A log of 0.1.13. It has no WAL ids, which the tests cannot rename.
+    fn first_image(&self, _: NodeId, _: &Plan) -> Image {
+        Image { incarnation: 1, ..Image::default() }
+    }
+
     fn app(&self, _: NodeId, _: &Plan) {}
 
     fn command(&self, number: u64, rng: &mut Rng) -> Command {
@@ -63,15 +68,15 @@ impl Scripted for Kv {
         // granted, and a leader mostly gets messages of its own term.
         let grants_vote = below(g, 3) == 0;
 
-        match status.role {
-            Role::PreCandidate if grants_vote => Message {
-                term,
-                body: Body::PreVoted { campaign: Term(term.0.saturating_add(1)), granted: true },
-            },
-            Role::Candidate if grants_vote => Message { term, body: Body::Voted { granted: true } },
-            Role::Leader if below(g, 16) > 0 => Message { term, body: body(g, &status) },
-            _ => Message { term: Term(near(g, term.0)), body: body(g, &status) },
-        }
+        let (term, body) = match status.role {
+            Role::PreCandidate if grants_vote => {
+                (term, Body::PreVoted { campaign: Term(term.0.saturating_add(1)), granted: true })
+            }
+            Role::Candidate if grants_vote => (term, Body::Voted { granted: true }),
+            Role::Leader if below(g, 16) > 0 => (term, body(g, &status)),
+            _ => (Term(near(g, term.0)), body(g, &status)),
+        };
+        Message { envelope: Envelope::ZERO, term, body }
     }
 
     fn plausible_command(&self, g: &mut Gen, _: &Core) -> Command {
