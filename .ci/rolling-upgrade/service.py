@@ -121,6 +121,13 @@ class Service(Replicated):
         peers = [f"127.0.0.1:{port}" for port in self.peer_ports.values()]
         self.spawn(node, [f"{version}/examples/seats", *own, *peers])
 
+    def replace_disk(self, node: int, version: Path) -> bool:
+        for leader in filter(self.is_leader, NODES):
+            with self.connect(leader) as connection:
+                connection.call("POST", f"/members/{node}/replace-disk", f"127.0.0.1:{self.peer_ports[node]}")
+            return True
+        return False
+
     def start_load(self) -> None:
         for client in self.clients:
             self.add_load(functools.partial(self.write_and_read, client))

@@ -229,7 +229,7 @@ fn a_corrupt_directory_stops_its_node_and_is_kept_out_after_its_replacement() {
     fs::write(corrupt.join("CURRENT"), marker).unwrap();
     fs::rename(corrupt, nodes.data(3)).unwrap();
     nodes.restart(3);
-    assert_down(&nodes, 3, "not a member");
+    assert_down(&nodes, 3, "the cluster knows this node with another data directory");
 
     restart_with_directory(&mut nodes, 3, new);
     assert_kept(&mut nodes.client(3), "before");
@@ -274,8 +274,8 @@ fn a_survivor_that_is_started_by_mistake_takes_no_part_in_the_cluster_of_its_res
     success("restore", &[dump, "--client", &nodes.address(1)]);
 
     restart_with_directory(&mut nodes, 3, survivor);
-    nodes.running(3).wait_for("belongs to another cluster");
+    nodes.running(3).wait_for("this node has no leader, and these peers belong to another cluster");
     set(&nodes, 1, "after");
     assert_kept(&mut nodes.client(2), "before");
-    assert_down(&nodes, 3, "another cluster");
+    assert_down(&nodes, 3, "no leader");
 }

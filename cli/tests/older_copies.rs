@@ -2,7 +2,7 @@
 
 use std::{fs, path::PathBuf};
 
-use crate::common::{Nodes, assert_contains, content, eventually, output, stderr, stdout};
+use crate::common::{Nodes, assert_contains, content, eventually, output, stderr};
 
 fn copy_path(nodes: &Nodes, id: u16) -> PathBuf {
     nodes.folder.path().join(format!("copy-{id}"))
@@ -39,6 +39,8 @@ fn the_node_with_the_newest_copy_exits_and_its_writes_can_be_rescued() {
     set(&nodes, 3, "before");
     for id in [1, 2] {
         copy(&mut nodes, id);
+    }
+    for id in [1, 2] {
         nodes.restart(id);
     }
     for _ in 0..10 {
@@ -46,7 +48,9 @@ fn the_node_with_the_newest_copy_exits_and_its_writes_can_be_rescued() {
     }
     let newest_term = term(&nodes, 3);
 
+    // With its marks, node 3 would stop the copies before there is a conflict.
     nodes.kill(3);
+    fs::remove_file(nodes.data(3).join("MARKS")).unwrap();
     for id in [1, 2] {
         restore(&mut nodes, id);
     }
@@ -84,7 +88,7 @@ fn the_node_with_the_newest_copy_exits_and_its_writes_can_be_rescued() {
 }
 
 #[test]
-fn both_sides_log_a_start_from_a_copy_of_two_restarts_ago() {
+fn a_node_from_an_older_copy_stops_until_its_disk_is_replaced() {
     let mut nodes = Nodes::start(3);
     copy(&mut nodes, 3);
     nodes.restart(3);
@@ -97,40 +101,17 @@ fn both_sides_log_a_start_from_a_copy_of_two_restarts_ago() {
     set(&nodes, 3, "second");
 
     restore(&mut nodes, 3);
+    for _ in 0..2 {
+        let stopped = output(&nodes.arguments(3));
+        assert!(!stopped.status.success());
+        assert_contains(&stderr(&stopped), "is an old copy of this node's data directory");
+        assert_contains(&stderr(&stopped), "quorate member replace-disk");
+    }
+    nodes.running(1).wait_for("a peer that has started from an old copy");
+
+    fs::remove_dir_all(nodes.data(3)).unwrap();
+    nodes.restart(2);
     nodes.restart(3);
-    nodes.running(3).wait_for("this node has started from an older copy");
-    nodes.running(1).wait_for("rejecting a peer that has started from an older copy");
-}
-
-#[test]
-fn a_follower_from_an_older_copy_is_logged_and_counts_as_behind_until_it_is_replaced() {
-    // A new leader would let the follower catch up, so no election may begin by accident.
-    let mut nodes = Nodes::start_with(3, &["--election-timeout=2s"]);
-    let leader = nodes.leader();
-    let restored = leader % 3 + 1;
-    let other = restored % 3 + 1;
-    let address = nodes.address(leader);
-    let member = |arguments: &[&str]| output(&[&["member"], arguments, &["--client", &address]].concat());
-    let may_stop_other = || member(&["ok-to-stop", &other.to_string()]).status.success();
-
-    set(&nodes, restored, "before");
-    copy(&mut nodes, restored);
-    nodes.restart(restored);
-    set(&nodes, restored, "lost");
-    eventually("an acknowledgement of all entries", || may_stop_other().then_some(()));
-    assert!(!nodes.running(leader).output().contains("has lost entries"));
-
-    restore(&mut nodes, restored);
-    nodes.restart(restored);
-    nodes.running(leader).wait_for(&format!("node {restored} has lost entries"));
-    let list: serde_json::Value = serde_json::from_str(&stdout(&member(&["list", "--json"]))).unwrap();
-    assert!(list["members"][usize::from(restored) - 1]["lag"].as_u64() > Some(0), "{list}");
-    assert!(!may_stop_other());
-
-    nodes.kill(restored);
-    fs::remove_dir_all(nodes.data(restored)).unwrap();
-    nodes.restart(restored);
-    nodes.replace_disk(restored);
-    eventually("a quorum with the new directory", || may_stop_other().then_some(()));
-    assert_eq!(nodes.running(leader).output().matches("has lost entries").count(), 1);
+    nodes.replace_disk(3);
+    eventually("a read", || nodes.client(3).call(&["GET", "key"]).filter(|value| value == "second"));
 }

@@ -69,6 +69,12 @@ fn clients_that_wait_for_a_node_with_an_old_copy_get_their_own_replies() {
             fs::write(path, bytes).unwrap();
         }
 
+        // The peers would stop a copy that they notice.
+        for id in [1, 2] {
+            nodes.kill(id);
+            fs::remove_file(nodes.data(id).join("MARKS")).unwrap();
+        }
+
         restart_with_waiting_clients(nodes, 3, load);
         load.wait_for_writes_on_each(nodes);
     });

@@ -141,6 +141,11 @@ impl Cluster {
         self.foreign.send_if_modified(|foreign| foreign.remove(&peer));
     }
 
+    /// The connected peers that belong to another cluster.
+    pub(crate) fn strangers(&self) -> Vec<NodeId> {
+        self.foreign.borrow().iter().copied().collect()
+    }
+
     /// Waits until one of these nodes turns out to belong to another cluster.
     pub(crate) async fn stranger_among(&self, nodes: &BTreeSet<NodeId>) -> NodeId {
         let mut foreign = self.foreign.subscribe();

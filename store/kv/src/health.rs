@@ -97,7 +97,7 @@ impl Health {
         }
     }
 
-    /// Names the peers that this node does not reach, and those that do not reach it.
+    /// Names the peers that this node does not reach, those that do not reach it, and those that it rejects.
     fn connection_problems(&self) -> Option<String> {
         let mut clauses = Vec::new();
         let missing = self.handle.unreachable();
@@ -107,6 +107,13 @@ impl Health {
         let one_way = self.handle.one_way_peers();
         if !one_way.is_empty() {
             clauses.push(format!("these peers have not connected to it: {}", names(&one_way)));
+        }
+        let strangers = self.handle.strangers();
+        if !strangers.is_empty() {
+            clauses.push(format!(
+                "these peers belong to another cluster, so check --peer and --data: {}",
+                names(&strangers)
+            ));
         }
 
         if clauses.is_empty() { None } else { Some(clauses.join("; ")) }

@@ -11,7 +11,8 @@ use quorate_kv::{
 use quorate_machine::{EffectOf, NodeId, Rng, Tag};
 use quorate_quorum::Voters;
 use quorate_raft::{
-    Batches, Body, Entries, Entry, Envelope, Image, Index, LogId, Message, Payload, Record, Role, Status, Term,
+    Batches, Body, Entries, Entry, Envelope, Image, Index, LogId, Message, Payload, Record, Role, Status,
+    Term,
 };
 use quorate_sim::{
     Plan, Subject,

@@ -60,8 +60,8 @@ impl fmt::Display for Waiting {
             ),
             Reason::Replacement => write!(
                 f,
-                "this node has an empty data directory, but its cluster knows it with another one: correct --data, or, \
-                 if that directory is lost, run `quorate member replace-disk {own} PEER-ADDRESS`"
+                "the cluster knows this node with another data directory: correct --data, or, if that directory is lost, \
+                 run `quorate member replace-disk {own} PEER-ADDRESS`"
             ),
             Reason::LostMajority => f.write_str(
                 "the cluster has no quorum, because too many members run without their data directories: correct their \
