@@ -1,4 +1,4 @@
-//! Messages and records encoded with postcard: decoding returns the original, and the size bounds hold.
+//! Encoded messages and records: decoding returns the original, and the size bounds hold.
 //! `golden_bytes` in `laws.rs` checks that the bytes never change.
 #![expect(clippy::needless_pass_by_value, reason = "quickcheck passes values")]
 
@@ -7,7 +7,10 @@ use std::{fmt::Debug, sync::Arc};
 use bytes::Bytes;
 use quickcheck::{Arbitrary, Gen, QuickCheck};
 use quorate_machine::NodeId;
-use quorate_raft::{Body, Chunk, Entries, Entry, Index, LogId, Message, Payload, Record, Term};
+use quorate_raft::{
+    Body, Chunk, ClusterId, Entries, Entry, Envelope, Hello, Identity, Index, LogId, Message, Payload, Peer,
+    Record, Stage, Standing, Term, WalId,
+};
 use quorate_subjects::raft::{
     draw::{self, Scene},
     samples,
@@ -71,6 +74,12 @@ fn the_bounds_hold_at_the_extremes() {
     let number = u64::MAX;
     let id = LogId { term: Term(u64::MAX), index: Index(u64::MAX) };
     let entry = |length| Entry { term: id.term, payload: Payload::Data(vec![0xff; length].into()) };
+    let cluster = ClusterId(number);
+    let wal = WalId(number);
+    let envelope = Envelope { cluster, from: wal, to: wal };
+    let stage = Stage::Admitted;
+    let hello = Hello { wal, stage, cluster, list: number, is_request: true, standing: Standing::Unknown };
+    let own = Peer { node: NodeId(number), wal };
     for length in [0, 1, 127, 128, 16_383, 16_384, 2_097_151, 2_097_152] {
         let bytes = Bytes::from(vec![0xff; length]);
         let entries: Entries = [entry(length), entry(0), entry(length)].into_iter().collect();
@@ -81,9 +90,10 @@ fn the_bounds_hold_at_the_extremes() {
             Body::Forward { incarnation: number, sequence: number, payloads },
             Body::Rejected { prev: id.index, hint: id, round: number },
             Body::Forwarded { incarnation: number, sequence: number, first: Some(id.index) },
+            Body::Hello(hello),
         ];
         for body in bodies {
-            let message = Message { term: id.term, body };
+            let message = Message { envelope, term: id.term, body };
             assert!(encode(&message).len() <= message.bytes_bound(), "{message:?}");
         }
         let records = [
@@ -91,6 +101,7 @@ fn the_bounds_hold_at_the_extremes() {
             Record::Part { last: id, part: u32::MAX, bytes: Chunk::from_stored(bytes) },
             Record::Snapshot { last: id, parts: u32::MAX, base: id, keep: true },
             Record::Vote { term: id.term, vote: Some(NodeId(number)) },
+            Record::Identity(Identity { own, stage, cluster, initial: vec![own; 64] }),
         ];
         for record in records {
             assert!(encode(&record).len() <= record.bytes_bound(), "{record:?}");
@@ -134,18 +145,89 @@ fn corrupt_bytes_never_decode_to_the_original() {
 /// The next release may write each kind under its own name, as a `Body` outside a message is written.
 #[test]
 fn every_kind_is_also_read_in_its_named_form() {
-    for (name, message) in samples::messages() {
+    for (name, message) in samples::messages().filter(|(_, message)| message.envelope == Envelope::ZERO) {
         let named = encode(&(message.term, &message.body));
         assert_eq!(postcard::from_bytes(&named), Ok(message), "{name}");
     }
 }
 
-/// A peer of 0.1.13 cannot decode a later one.
+/// A peer of 0.1.13 can decode no later kind than the nudge. It must not decode what has a WAL id.
 #[test]
-fn no_kind_after_the_nudge_is_written() {
+fn a_kind_after_the_nudge_is_written_exactly_for_wal_ids() {
     let nudge = encode(&Body::Nudge)[0];
     for (name, message) in samples::messages() {
+        let has_wal_id = message.envelope != Envelope::ZERO || matches!(message.body, Body::Hello(_));
         let kind = encode(&message)[encode(&message.term).len()];
-        assert!(kind <= nudge, "{name}");
+        assert_eq!(kind > nudge, has_wal_id, "{name}");
+    }
+}
+
+/// Each kind of message returns without an envelope, and with each of its ids. No prefix of its bytes decodes.
+#[track_caller]
+fn assert_envelopes_return(encode: fn(&Message) -> Vec<u8>, decode: fn(&[u8]) -> Option<Message>) {
+    let envelopes = [
+        Envelope::ZERO,
+        Envelope { cluster: ClusterId(u64::MAX), ..Envelope::ZERO },
+        Envelope { from: WalId(1), ..Envelope::ZERO },
+        Envelope { to: WalId(1 << 63), ..Envelope::ZERO },
+        Envelope { cluster: ClusterId(1), from: WalId(2), to: WalId(3) },
+    ];
+    for (name, sample) in samples::messages() {
+        for envelope in envelopes {
+            let message = Message { envelope, ..sample.clone() };
+            let bytes = encode(&message);
+            assert_eq!(decode(&bytes), Some(message), "{name}");
+            for end in 0..bytes.len() {
+                assert_eq!(decode(&bytes[..end]), None, "{end} bytes of {name}");
+            }
+        }
+    }
+}
+
+#[test]
+fn envelopes_return_from_postcard() {
+    assert_envelopes_return(encode, |bytes| postcard::from_bytes(bytes).ok());
+}
+
+#[test]
+fn envelopes_return_from_json() {
+    let encode = |message: &Message| serde_json::to_vec(message).expect("JSON can hold a message");
+    assert_envelopes_return(encode, |bytes| serde_json::from_slice(bytes).ok());
+    assert_envelopes_return(encode, |bytes| serde_json::from_value(serde_json::from_slice(bytes).ok()?).ok());
+}
+
+#[test]
+fn envelopes_return_from_message_pack() {
+    let decode = |bytes: &[u8]| rmp_serde::from_slice(bytes).ok();
+    assert_envelopes_return(|message| rmp_serde::to_vec(message).expect("an array"), decode);
+    assert_envelopes_return(|message| rmp_serde::to_vec_named(message).expect("a map"), decode);
+}
+
+/// Serde buffers the content of such an enum, and then decodes it with a deserializer of its own.
+#[test]
+fn envelopes_return_inside_a_tagged_enum() {
+    #[derive(Serialize, serde::Deserialize)]
+    #[serde(tag = "protocol")]
+    enum Frame {
+        Raft { message: Message },
+    }
+
+    assert_envelopes_return(
+        |message| {
+            serde_json::to_vec(&Frame::Raft { message: message.clone() }).expect("JSON can hold a message")
+        },
+        |bytes| serde_json::from_slice(bytes).ok().map(|Frame::Raft { message }| message),
+    );
+}
+
+#[test]
+fn an_envelope_of_another_length_is_an_error() {
+    for length in [0, 23, 24, 25] {
+        let envelope = vec![1_u8; length];
+        let binary = encode(&(Term(1), 127_u8, &envelope, Body::Nudge));
+        assert_eq!(postcard::from_bytes::<Message>(&binary).is_ok(), length == 24, "{length} bytes");
+
+        let text = format!(r#"{{"term": 1, "body": {{"Addressed": [{envelope:?}, "Nudge"]}}}}"#);
+        assert_eq!(serde_json::from_str::<Message>(&text).is_ok(), length == 24, "{length} numbers");
     }
 }

@@ -189,17 +189,27 @@ pub(crate) fn a_leader_reports_its_removal_only_after_it_has_stepped_down() {
     assert_eq!(node(&lab, A).role(), Role::Follower);
 }
 
-/// The addition of `D` is lost with the leader, so the others respond to `D` as to a removed node.
+/// The entry that names the WAL of `D` is lost with the leader, and the addition is then cancelled. So the others
+/// respond to `D` as to a removed node.
 #[test]
 pub(crate) fn a_node_whose_addition_is_lost_reports_no_removal() {
     let mut lab = cluster(|builder| builder);
-    lab.lose(|from, to, _| from == A && to != D);
-    add_learner(&mut lab, D);
-    assert!(node(&lab, D).members().learners().contains(&D));
+    let added_at = node(&lab, A).status().last.index.next();
+    lab.lose(move |from, to, message| {
+        let is_later = matches!(message.body, Body::Append { prev, .. } if prev.index >= added_at);
+        from == A && to != D && is_later
+    });
+    lab.submit(A, Command::ChangeMembership(vec![Change::AddLearner { id: D, address: "new".into() }]));
+    lab.run(200 * MILLI);
+    assert!(node(&lab, D).members().wal(D).is_some());
 
     lab.crash(A);
+    lab.lose(|from, to, _| from == D || to == D);
     lab.run(SECOND);
-    lab.submit(B, Command::ChangeMembership(vec![Change::Remove { id: A }]));
+    lab.submit(B, Command::ChangeMembership(vec![Change::Remove { id: A }, Change::Remove { id: D }]));
+    lab.run(SECOND);
+
+    lab.lose(|_, _, _| false);
     lab.run(5 * SECOND);
     assert_eq!(node(&lab, B).members().target(), [B, C]);
     assert_eq!(removals(&mut lab), []);

@@ -4,7 +4,10 @@ use core::time::Duration;
 
 use quorate_machine::{Lab, NodeId};
 use quorate_quorum::Voters;
-use quorate_raft::{Body, Command, Config, Event, Message, RaftNode, Role, Term};
+use quorate_raft::{Body, Command, Config, Event, RaftNode, Role, Term};
+use quorate_subjects::raft::founded_image;
+
+use crate::node::{create, message};
 
 const IDS: [NodeId; 3] = [NodeId(1), NodeId(2), NodeId(3)];
 
@@ -29,6 +32,7 @@ fn a_leader_whose_disk_stops_answering_steps_down() {
     for id in IDS {
         lab.start(id, Config { disk_timeout, ..config(id) }.into()).expect("a valid configuration");
     }
+    create(&mut lab, &IDS);
     let leader = reach(&mut lab, Role::Leader);
     lab.run(Duration::from_secs(1));
     while lab.next_event(Duration::ZERO).is_some() {}
@@ -50,26 +54,32 @@ fn a_leader_whose_disk_stops_answering_steps_down() {
 fn a_candidate_is_not_elected_before_its_own_vote_is_durable() {
     let mut lab: Lab<RaftNode> = Lab::new();
     let [own, others @ ..] = IDS;
-    lab.start(own, config(own).into()).expect("a valid configuration");
+    for id in IDS {
+        lab.start(id, config(id).into()).expect("a valid configuration");
+    }
+    create(&mut lab, &IDS);
+    for id in others {
+        lab.pause(id);
+    }
     lab.delay_disk(own, Duration::MAX);
     reach(&mut lab, Role::PreCandidate);
     let status = |lab: &Lab<RaftNode>| lab.node(own).expect("it runs").status();
     let campaign = status(&lab).term.next();
     let body = Body::PreVoted { campaign, granted: true };
-    lab.send(others[0], own, Message { term: Term(0), body });
+    lab.send(others[0], own, message(&lab, others[0], own, Term(0), body));
     lab.run(Duration::ZERO);
     assert_eq!(status(&lab).role, Role::Candidate);
 
-    let voted = Message { term: campaign, body: Body::Voted { granted: true } };
+    let voted = |lab: &Lab<RaftNode>, from| message(lab, from, own, campaign, Body::Voted { granted: true });
     for from in others {
-        lab.send(from, own, voted.clone());
+        lab.send(from, own, voted(&lab, from));
     }
     lab.run(Duration::ZERO);
     assert_eq!((status(&lab).role, status(&lab).counters.nonsense), (Role::Candidate, 2));
 
     lab.delay_disk(own, Duration::ZERO);
     lab.run(Duration::ZERO);
-    lab.send(others[0], own, voted);
+    lab.send(others[0], own, voted(&lab, others[0]));
     lab.run(Duration::ZERO);
     assert_eq!(status(&lab).role, Role::Leader);
 }
@@ -81,6 +91,7 @@ pub(crate) fn the_only_voter_leads_its_first_term() {
     let own = IDS[0];
     let config = Config::new(own, Voters::majority([own]).expect("one id"));
     let sync = config.election_timeout * 3;
+    lab.replace_disk(own, founded_image(own, 1));
     lab.start(own, config.into()).expect("a valid configuration");
     lab.delay_disk(own, sync);
     lab.run(Duration::from_secs(3));

@@ -150,22 +150,13 @@ fn only_a_higher_term_discards_an_incomplete_snapshot() {
     }
 }
 
-/// An older release does not know the mark of a rejoin, and has stored entries despite it.
-#[test]
-fn a_node_with_a_log_requests_no_barrier() {
-    let mut marked = Image::default();
-    marked.rejoin_if_empty(7);
-    let image = Image { incarnation: marked.incarnation, ..image(Some(id(2, 5))) };
-    assert!(!builder(A).start(image, Seed::from_parts(1, 0), Time::ZERO).unwrap().is_rejoining());
-}
-
 /// The first node is then started with the wrong list, which the membership in its snapshot overrides.
 #[test]
 fn joining_nodes_receive_the_bootstrapped_state() {
     let small = |id| Builder::new(id, [(A, "a")]).unwrap().max_message_bytes(500);
     for (last, state) in [(LogId::ZERO, vec![]), (LogId::ZERO, vec![7; 2_000]), (id(9, 900), vec![7; 3])] {
         let mut image = Image::default();
-        for record in small(A).bootstrap(last, state.clone()).unwrap() {
+        for record in small(A).bootstrap(last, state.clone(), Seed::from_parts(1, 0)).unwrap() {
             RaftNode::absorb(&mut image, record).unwrap();
         }
         let mut lab = Lab::new();
@@ -188,13 +179,22 @@ fn joining_nodes_receive_the_bootstrapped_state() {
 fn a_bootstrap_that_could_lose_the_state_is_rejected() {
     let sole = Builder::new(A, [(A, "a")]).unwrap();
     for builder in [builder(A), Builder::new(A, [(B, "b")]).unwrap()] {
-        assert_eq!(builder.bootstrap(LogId::ZERO, "s"), Err(RecoverError::NotSoleMember { id: A }));
+        assert_eq!(
+            builder.bootstrap(LogId::ZERO, "s", Seed::from_parts(1, 0)),
+            Err(RecoverError::NotSoleMember { id: A })
+        );
     }
     for last in [id(u64::MAX, 1), id(1, u64::MAX - 1)] {
-        assert_eq!(sole.bootstrap(last, "s"), Err(RecoverError::InvalidStart { last }));
+        assert_eq!(
+            sole.bootstrap(last, "s", Seed::from_parts(1, 0)),
+            Err(RecoverError::InvalidStart { last })
+        );
     }
     let invalid = sole.configure(|config| config.snapshot_part_bytes_max = 0);
-    assert!(matches!(invalid.bootstrap(LogId::ZERO, "s"), Err(RecoverError::Config(_))));
+    assert!(matches!(
+        invalid.bootstrap(LogId::ZERO, "s", Seed::from_parts(1, 0)),
+        Err(RecoverError::Config(_))
+    ));
 }
 
 /// Otherwise the node would lead a cluster without the state.
@@ -203,7 +203,7 @@ fn a_node_does_not_start_from_an_interrupted_bootstrap() {
     let sole = Builder::new(A, [(A, "a")]).unwrap().max_message_bytes(500);
     let mut image = Image::default();
     let mut starts = Vec::new();
-    for record in sole.bootstrap(LogId::ZERO, vec![7; 1_000]).unwrap() {
+    for record in sole.bootstrap(LogId::ZERO, vec![7; 1_000], Seed::from_parts(1, 0)).unwrap() {
         RaftNode::absorb(&mut image, record).unwrap();
         starts.push(sole.clone().start(image.clone(), Seed::from_parts(1, 0), Time::ZERO).is_ok());
     }

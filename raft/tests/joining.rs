@@ -1,23 +1,21 @@
-//! What a joining node may pass as its initial members: any nodes but itself.
+//! What a joining node may pass as its initial members: any nodes.
 #![allow(clippy::panic, clippy::unwrap_used, reason = "a test fails by panicking")]
 
 use std::collections::BTreeMap;
 
 use quorate_machine::Rng;
 use quorate_raft::{
-    Body, Entry, Image, Index, Lab, NodeId, Refusal, Role, Term,
+    Body, Entry, Identity, Image, Index, Lab, NodeId, Refusal, Role, Stage, Term,
     node::{Builder, Change, Command, Event, RaftNode},
 };
 use quorate_sim::{depth, harness::pick};
 
-use crate::node::{A, B, C, D, MILLI, SECOND, add, builder, cluster, node, outcome, rejection};
+use crate::node::{
+    A, B, C, D, MILLI, SECOND, add, builder, cluster, create, listing, node, outcome, rejection,
+};
 
 /// A second joining node.
 const E: NodeId = NodeId(5);
-
-fn listing(id: NodeId, initial: &[NodeId]) -> Builder {
-    Builder::new(id, initial.iter().map(|id| (*id, "listed"))).unwrap()
-}
 
 fn restart(lab: &mut Lab<RaftNode>, id: NodeId, builder: Builder) {
     lab.crash(id);
@@ -37,7 +35,12 @@ fn a_snapshot_without_a_membership_does_not_make_the_list_count() {
     outcome(&mut lab, A, Command::Compact { upto: Index(1), state: "state".into() });
 
     // The node gets only the snapshot of the time before the first membership entry. It has no membership.
-    let mut image = Image::default();
+    let identity = Identity {
+        stage: Stage::Admitted,
+        cluster: node(&lab, A).identity().cluster,
+        ..node(&lab, D).identity().clone()
+    };
+    let mut image = Image { identity: Some(identity), ..Image::default() };
     let leader = lab.disk(A).unwrap();
     image.term = leader.term;
     image.snapshot.clone_from(&leader.snapshot);
@@ -74,28 +77,33 @@ fn a_change_that_edits_the_list_is_rejected() {
     assert_eq!(node(&lab, A).members().target(), [A, B, C, D]);
 }
 
-/// This is why the list must not have the node itself, even if the others in it are members.
 #[test]
-fn a_node_that_lists_itself_can_lead_without_a_majority() {
-    let mut lab: Lab<RaftNode> = Lab::new();
-    lab.start(A, builder(A)).unwrap();
-    lab.start(D, listing(D, &[A, D])).unwrap();
-    lab.run(5 * SECOND);
-    assert_eq!(node(&lab, D).role(), Role::Leader);
+fn a_joining_node_that_lists_itself_does_not_lead() {
+    for list in [&[D][..], &[A, D], &[A, B, C, D]] {
+        let mut lab = cluster(|builder| builder);
+        restart(&mut lab, D, listing(D, list));
+        lab.submit(D, Command::Campaign);
+        lab.run(5 * SECOND);
+        assert_eq!(node(&lab, D).status().counters.elections, 0, "{list:?}");
+
+        commit(&mut lab, A, Command::ChangeMembership(vec![add(D)]));
+        assert_eq!(node(&lab, D).members().voters().ids(), [A, B, C, D], "{list:?}");
+        assert_eq!(node(&lab, D).leader(), Some(A), "{list:?}");
+    }
 }
 
 #[test]
-fn an_id_is_added_again_with_another_disk_if_the_node_rejoins() {
+fn an_id_is_added_again_with_another_disk() {
     for again in [add(C), Change::AddLearner { id: C, address: "new".into() }] {
         let mut lab = cluster(|builder| builder);
         commit(&mut lab, C, Command::Propose("x".into()));
         commit(&mut lab, A, Command::ChangeMembership(vec![Change::Remove { id: C }]));
 
         lab.replace_disk(C, Image::default());
-        lab.start(C, builder(C).rejoin(1)).unwrap();
+        lab.start(C, builder(C)).unwrap();
         commit(&mut lab, A, Command::ChangeMembership(vec![again]));
 
-        assert!(!node(&lab, C).is_rejoining() && node(&lab, A).are_members_settled());
+        assert!(node(&lab, C).waiting().is_none() && node(&lab, A).are_members_settled());
         assert!(
             node(&lab, C).entries().any(|(_, entry)| entry.payload.data().is_some_and(|data| data == "x"))
         );
@@ -143,14 +151,10 @@ impl History {
     }
 }
 
-/// A joining node lists one other node, which may be the other joining node or no node at all, and may set `rejoin`.
+/// A joining node lists one node, which may be itself, the other joining node or no node at all.
 /// Each message has one entry, so that a node can have any prefix of the log.
 fn drawn(id: NodeId, rng: &mut Rng) -> Builder {
-    let others = [A, B, C, if id == D { E } else { D }, NodeId(9)];
-    let mut builder = if id < D { builder(id) } else { listing(id, &[pick(rng, &others)]) };
-    if id >= D && rng.below(3) == 0 {
-        builder = builder.rejoin(rng.below(u64::MAX));
-    }
+    let builder = if id < D { builder(id) } else { listing(id, &[pick(rng, &[A, B, C, D, E, NodeId(9)])]) };
     builder.configure(|config| config.batch_entries_max = 1)
 }
 
@@ -161,10 +165,12 @@ fn join_under_faults(seed: u64) -> History {
     let mut lab = Lab::with_seed(seed);
     let mut history = History::default();
 
-    // While an initial member has never run, the log gets no membership entry.
-    for id in [A, B, D, E] {
+    // While an initial member has never responded to a leader, the log gets no membership entry.
+    for id in ids {
         lab.start(id, drawn(id, &mut rng)).unwrap();
     }
+    create(&mut lab, &[A, B, C]);
+    lab.crash(C);
     lab.submit(A, Command::Propose("early".into()));
     history.run(&mut lab, 1_500);
     if rng.below(2) == 0 {
@@ -221,7 +227,7 @@ fn join_under_faults(seed: u64) -> History {
 }
 
 #[test]
-fn joining_nodes_may_list_any_other_node() {
+fn joining_nodes_may_list_any_node() {
     let histories: Vec<_> = depth::seeds(100).map(join_under_faults).collect();
     if depth::requires_coverage() {
         assert!(histories.iter().any(|history| history.joiner_led > 0));

@@ -5,9 +5,12 @@ use core::time::Duration;
 use quorate_machine::{Effect, Input, Lab, Machine, NodeId, Outbox, Tag};
 use quorate_quorum::Voters;
 use quorate_raft::{
-    Body, Builder, Bytes, Change, Chunk, Command, Config, ConfigError, Entry, Event, Image, Index, LogId,
-    Members, Message, Payload, RaftNode, Refusal, Rejected, Role, Seed, Snapshot, Term, Time,
+    Body, Builder, Bytes, Change, Chunk, Command, Config, ConfigError, Entry, Envelope, Event, Identity,
+    Index, LogId, Members, Message, Payload, RaftNode, Refusal, Rejected, Role, Seed, Snapshot, Term, Time,
 };
+use quorate_subjects::raft::founded_image;
+
+use crate::node::create;
 
 const IDS: [NodeId; 3] = [NodeId(1), NodeId(2), NodeId(3)];
 
@@ -24,6 +27,7 @@ fn cluster(ids: &[NodeId], adjust: impl Fn(&mut Config)) -> Lab<RaftNode> {
         adjust(&mut config);
         lab.start(*id, config.into()).expect("a valid configuration");
     }
+    lab.submit(ids[0], Command::NewCluster);
     lab.run(Duration::from_secs(2));
     lab
 }
@@ -67,7 +71,7 @@ fn small_node() -> RaftNode {
         ..config(&IDS, IDS[0])
     };
     Builder::from(config)
-        .start(Image::default(), Seed::from_parts(1, 0), Time::ZERO)
+        .start(founded_image(IDS[0], 3), Seed::from_parts(1, 0), Time::ZERO)
         .expect("a valid configuration")
 }
 
@@ -106,12 +110,12 @@ fn addresses_and_memberships_are_accepted_up_to_their_limits() {
     assert_limit("an address", Members::ADDRESS_BYTES_MAX, |bytes| {
         let builder = Builder::from(config(&IDS, IDS[0]));
         let mut node = builder
-            .start(Image::default(), Seed::from_parts(1, 0), Time::ZERO)
+            .start(founded_image(IDS[0], 3), Seed::from_parts(1, 0), Time::ZERO)
             .expect("a valid configuration");
         accepts(&mut node, with_address(bytes))
     });
 
-    let overhead = 24 + 10 * IDS.len(); // as `Builder::max_message_bytes` documents it
+    let overhead = 24 + 18 * IDS.len(); // as `Builder::max_message_bytes` documents it
     assert_limit("a membership", PAYLOAD_BYTES_MAX - overhead, |bytes| {
         accepts(&mut small_node(), with_address(bytes))
     });
@@ -128,7 +132,8 @@ fn proposals_are_accepted_up_to_their_limits() {
     let empty = vec![Bytes::new(); 20];
     let body = Body::Forward { incarnation: 1, sequence: 1, payloads: empty.clone().into() };
     let entry = Entry { term: Term(1), payload: Payload::Noop };
-    let overhead = Message { term: Term(1), body }.bytes_bound() + empty.len() * entry.bytes_bound();
+    let overhead = Message { envelope: Envelope::ZERO, term: Term(1), body }.bytes_bound()
+        + empty.len() * entry.bytes_bound();
     assert_limit("a list", MESSAGE_BYTES_MAX - overhead, |bytes| {
         let mut payloads = empty.clone();
         payloads[0] = vec![0; bytes].into();
@@ -149,7 +154,9 @@ fn chunks_are_accepted_up_to_their_limits() {
         let last = LogId { term: Term(1), index: Index(9) };
         let body = Body::Snapshot { last, part: 0, parts: 2, bytes: vec![0; bytes].into(), round: 0 };
         let mut node = small_node();
-        node.receive(Time::ZERO, IDS[1], Message { term: Term(1), body }, &mut Outbox::new());
+        let Identity { own, cluster, initial, .. } = node.identity();
+        let envelope = Envelope { cluster: *cluster, from: initial[1].wal, to: own.wal };
+        node.receive(Time::ZERO, IDS[1], Message { envelope, term: Term(1), body }, &mut Outbox::new());
         node.last_ignored().is_none()
     });
 }
@@ -263,13 +270,15 @@ pub(crate) fn a_short_log_takes_long_appends() {
     assert_eq!(delivered(&lab, short), delivered(&lab, IDS[0]));
 }
 
-/// The third node starts when the others have compacted their logs into a snapshot of a hundred chunks.
+/// The third node returns when the others have compacted their logs into a snapshot of a hundred chunks.
 fn late_node(snapshot_part_bytes_max: usize, snapshot_parts_max: u32) -> RaftNode {
     let mut lab = Lab::new();
-    for id in [IDS[0], IDS[1]] {
+    for id in IDS {
         lab.start(id, Config { log_keep_entries: 0, ..config(&IDS, id) }.into())
             .expect("a valid configuration");
     }
+    create(&mut lab, &IDS);
+    lab.crash(IDS[2]);
     lab.run(Duration::from_secs(2));
     for id in [IDS[0], IDS[1]] {
         compact(&mut lab, id, 100);

@@ -4,11 +4,14 @@
 use std::{cell::Cell, rc::Rc, time::Duration};
 
 use quorate_raft::{
-    Body, Builder, Change, Command, Durable, Entry, Event, Lab, Message, NodeId, Payload, RaftNode, Refusal,
-    Role, Seed, Status, Stepper,
+    Body, Builder, Change, Command, Durable, Entry, Event, Lab, NodeId, Payload, RaftNode, Refusal, Role,
+    Seed, Status, Stepper,
 };
+use quorate_subjects::raft::founded_image;
 
-use crate::node::{A, B, C, D, MILLI, SECOND, add, builder, cluster, node, outcome, rejection, wait_for};
+use crate::node::{
+    A, B, C, D, MILLI, SECOND, add, builder, cluster, create, message, node, outcome, rejection, wait_for,
+};
 
 fn write() -> Command {
     Command::Propose("x".into())
@@ -106,7 +109,7 @@ pub(crate) fn a_long_replay_ends_before_the_log_grows() {
     follower.expect_checkpoints();
     let Status { term, last: prev, committed, .. } = follower.status();
     let entries = [Entry { term, payload: Payload::Noop }].into_iter().collect();
-    let append = Message { term, body: Body::Append { prev, entries, committed, round: 0 } };
+    let append = message(&lab, A, B, term, Body::Append { prev, entries, committed, round: 0 });
     let mut follower = Stepper::new(follower);
     for is_accepted in [false, true] {
         follower.receive(lab.now(), A, append.clone());
@@ -166,7 +169,7 @@ pub(crate) fn a_leader_does_not_flood_a_removed_node() {
     let prev = status.last.index;
     let hint = node(&lab, A).status().last;
     let rejected = Body::Rejected { prev, hint, round: 0 };
-    lab.send(A, status.id, Message { term: status.term, body: rejected });
+    lab.send(A, status.id, message(&lab, A, status.id, status.term, rejected));
     lab.run(SECOND);
     assert!(sent.get() < 20);
 }
@@ -180,11 +183,11 @@ pub(crate) fn a_removed_node_whose_hint_conflicts_gets_no_append() {
 
     let status = node(&lab, leader_of(&lab, B)).status();
     let rejected = Body::Rejected { prev: status.last.index, hint: node(&lab, A).status().last, round: 0 };
-    lab.send(A, status.id, Message { term: status.term, body: rejected });
+    lab.send(A, status.id, message(&lab, A, status.id, status.term, rejected));
     lab.run(SECOND);
 
     let lost = lab.lost();
-    assert!(lost.iter().all(|(_, to, _)| *to != A), "{lost:?}");
+    assert!(lost.iter().all(|(from, to, _)| (*from, *to) != (status.id, A)), "{lost:?}");
 }
 
 #[track_caller]
@@ -269,6 +272,7 @@ pub(crate) fn a_node_in_a_crash_loop_does_not_keep_winning() {
         for id in [A, B, C] {
             start(&mut lab, id);
         }
+        create(&mut lab, &[A, B, C]);
         let first = next_leader(&mut lab);
         for wins in 1.. {
             lab.run(20 * MILLI);
@@ -286,6 +290,7 @@ pub(crate) fn a_sole_voter_with_a_slow_disk_commits() {
     let mut lab = Lab::new();
     lab.start(A, Builder::new(A, [(A, "a")]).unwrap()).unwrap();
     lab.delay_disk(A, Duration::from_millis(1_200));
+    outcome(&mut lab, A, Command::NewCluster);
     lab.run(5 * SECOND);
     for _ in 0..3 {
         assert!(matches!(outcome(&mut lab, A, write()), Event::Proposed { .. }));
@@ -331,13 +336,20 @@ pub(crate) fn a_learner_is_added_after_the_first_leader_has_died() {
     assert!(matches!(outcome(&mut lab, leader, change(add_learner(D))), Event::Proposed { .. }));
 }
 
-/// `C` has never run.
-#[test]
-pub(crate) fn a_restarted_follower_forwards_its_first_change() {
+/// `C` has stopped right after the first start, before any election.
+fn without_third_voter() -> Lab<RaftNode> {
     let mut lab = Lab::new();
-    for id in [A, B] {
+    for id in [A, B, C] {
         lab.start(id, builder(id)).unwrap();
     }
+    create(&mut lab, &[A, B, C]);
+    lab.crash(C);
+    lab
+}
+
+#[test]
+pub(crate) fn a_restarted_follower_forwards_its_first_change() {
+    let mut lab = without_third_voter();
     lab.submit(A, Command::Campaign);
     lab.run(SECOND);
     lab.start(B, builder(B)).unwrap();
@@ -354,11 +366,8 @@ pub(crate) fn a_follower_forwards_a_change_right_after_its_restart() {
 }
 
 #[test]
-fn a_voter_that_has_never_run_blocks_no_change() {
-    let mut lab = Lab::new();
-    for id in [A, B] {
-        lab.start(id, builder(id)).unwrap();
-    }
+fn a_voter_that_has_never_had_a_leader_blocks_no_change() {
+    let mut lab = without_third_voter();
     lab.submit(A, Command::Campaign);
     lab.run(SECOND);
 
@@ -368,7 +377,7 @@ fn a_voter_that_has_never_run_blocks_no_change() {
 
 #[test]
 pub(crate) fn a_restart_corrects_an_address_that_has_never_worked() {
-    let mut lab = Lab::<RaftNode>::new();
+    let mut lab = without_third_voter();
     for address in ["typo", "c"] {
         for id in [A, B] {
             lab.start(id, Builder::new(id, [(A, "a"), (B, "b"), (C, address)]).unwrap()).unwrap();
@@ -387,6 +396,7 @@ pub(crate) fn a_restart_corrects_an_address_that_has_never_worked() {
 fn assert_election_with_seeds(seed_of: fn(NodeId) -> u64) {
     let mut lab = Lab::<RaftNode>::new();
     for id in [A, B, C] {
+        lab.replace_disk(id, founded_image(id, 3));
         lab.start_with(id, |image, _, now| builder(id).start(image, Seed::from_parts(seed_of(id), 0), now))
             .unwrap();
     }

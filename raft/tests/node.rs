@@ -4,11 +4,12 @@
 use std::{cell::Cell, rc::Rc, time::Duration};
 
 use quorate_raft::{
-    Body, Bytes, Effect, Image, Index, Lab, Members, MembersError, NodeId, QuorumError, Refusal, Role, Seed,
-    Stepper, Tag, Time,
+    Body, Bytes, Effect, Envelope, Image, Index, Lab, Members, MembersError, Message, NodeId, QuorumError,
+    Refusal, Role, Seed, Stage, Stepper, Tag, Term, Time,
     node::{Builder, Change, Command, Event, RaftNode},
 };
 use quorate_sim::harness::digest;
+use quorate_subjects::raft::founded_image;
 
 pub(crate) const SECOND: Duration = Duration::from_secs(1);
 pub(crate) const MILLI: Duration = Duration::from_millis(1);
@@ -21,12 +22,30 @@ pub(crate) fn builder(id: NodeId) -> Builder {
     Builder::new(id, [(A, "a"), (B, "b"), (C, "c")]).unwrap()
 }
 
+pub(crate) fn listing(id: NodeId, initial: &[NodeId]) -> Builder {
+    Builder::new(id, initial.iter().map(|id| (*id, "listed"))).unwrap()
+}
+
+/// Three members that 0.1.13 has created, of which `A` leads.
+pub(crate) fn upgraded_cluster(edit: fn(Builder) -> Builder) -> Lab<RaftNode> {
+    let mut lab = Lab::new();
+    for id in [A, B, C] {
+        lab.replace_disk(id, Image { incarnation: 1, ..Image::default() });
+        lab.start(id, edit(builder(id))).unwrap();
+    }
+    lab.submit(A, Command::Campaign);
+    lab.run(SECOND);
+    lab.take_events();
+    lab
+}
+
 /// Three members, of which `A` leads, and `D`, which waits to be added.
 pub(crate) fn cluster(edit: fn(Builder) -> Builder) -> Lab<RaftNode> {
     let mut lab = Lab::new();
     for id in [A, B, C, D] {
         lab.start(id, edit(builder(id))).unwrap();
     }
+    lab.submit(A, Command::NewCluster);
     lab.run(2 * SECOND);
     let leader = node(&lab, A).status().leader.unwrap();
     assert!(matches!(outcome(&mut lab, leader, Command::TransferLeadership(Some(A))), Event::Done { .. }));
@@ -39,6 +58,25 @@ pub(crate) fn node(lab: &Lab<RaftNode>, id: NodeId) -> &RaftNode {
     lab.node(id).unwrap()
 }
 
+/// Lets these nodes, which must all run, create their cluster. No election timeout passes.
+pub(crate) fn create(lab: &mut Lab<RaftNode>, ids: &[NodeId]) {
+    lab.submit(ids[0], Command::NewCluster);
+    let end = lab.now() + 250 * MILLI;
+    let is_admitted = |image: &Image| image.identity.as_ref().is_some_and(|it| it.stage == Stage::Admitted);
+    while !ids.iter().all(|id| lab.disk(*id).is_some_and(is_admitted)) {
+        assert!(lab.next_step(end).is_some(), "the cluster is not created");
+    }
+    lab.take_events();
+}
+
+/// A message between the WALs of two running nodes.
+pub(crate) fn message(lab: &Lab<RaftNode>, from: NodeId, to: NodeId, term: Term, body: Body) -> Message {
+    let sender = node(lab, from).identity();
+    let envelope =
+        Envelope { cluster: sender.cluster, from: sender.own.wal, to: node(lab, to).identity().own.wal };
+    Message { envelope, term, body }
+}
+
 pub(crate) fn wait_for(lab: &mut Lab<RaftNode>, tag: Tag) -> Event {
     let events = std::iter::from_fn(|| lab.next_event(10 * SECOND));
     events.map(|(_, event)| event).take(1_000).find(|event| event.tag() == Some(tag)).unwrap()
@@ -47,6 +85,40 @@ pub(crate) fn wait_for(lab: &mut Lab<RaftNode>, tag: Tag) -> Event {
 pub(crate) fn outcome(lab: &mut Lab<RaftNode>, id: NodeId, command: Command) -> Event {
     let tag = lab.submit(id, command);
     wait_for(lab, tag)
+}
+
+/// Whether the node acknowledges a write, after some time for an election.
+pub(crate) fn writes(lab: &mut Lab<RaftNode>, id: NodeId, data: &'static str) -> bool {
+    lab.run(2 * SECOND);
+    matches!(outcome(lab, id, Command::Propose(data.into())), Event::Proposed { .. })
+}
+
+/// The proposals in the node's log.
+pub(crate) fn proposals(lab: &Lab<RaftNode>, id: NodeId) -> Vec<Bytes> {
+    node(lab, id).entries().filter_map(|(_, entry)| entry.payload.data().cloned()).collect()
+}
+
+/// Restarts a node from another disk, and returns the one that it had.
+pub(crate) fn swap_disk(lab: &mut Lab<RaftNode>, id: NodeId, disk: Image) -> Image {
+    let earlier = lab.disk(id).unwrap().clone();
+    lab.replace_disk(id, disk);
+    lab.start(id, builder(id)).unwrap();
+    earlier
+}
+
+pub(crate) fn wipe(lab: &mut Lab<RaftNode>, id: NodeId) -> Image {
+    swap_disk(lab, id, Image::default())
+}
+
+/// What an operator does on a `member` after `id` has lost its WAL.
+pub(crate) fn remove_and_add(lab: &mut Lab<RaftNode>, member: NodeId, id: NodeId) {
+    for change in [Change::Remove { id }, add(id)] {
+        lab.submit(member, Command::ChangeMembership(vec![change]));
+        lab.run(2 * SECOND);
+    }
+    let members = node(lab, member).members();
+    assert!(members.voters().contains(id) && !members.are_changing(), "{members:?}");
+    assert_eq!(members.wal(id), Some(node(lab, id).identity().own.wal));
 }
 
 /// Why the command is rejected. It must come back unchanged.
@@ -72,7 +144,8 @@ fn a_follower_replaces_the_leader_and_every_node_reports_each_step() {
             let Event::Membership(members) = event else { return None };
             (*of == id).then(|| (members.voters().ids().to_vec(), members.are_changing()))
         });
-        assert!(steps.eq([(vec![A, B, C], true), (vec![A, B, C, D], true), (vec![B, C, D], false)]));
+        let preparing = (vec![A, B, C], true); // before and after the leader names the WAL of `D`
+        assert!(steps.eq([preparing.clone(), preparing, (vec![A, B, C, D], true), (vec![B, C, D], false)]));
     }
     let addresses = node(&lab, D).members().addresses();
     assert!(addresses.values().eq(["b", "c", "new"]), "the initial addresses are in the log");
@@ -86,6 +159,7 @@ fn one_list_replaces_the_only_voter() {
     for id in [A, B] {
         lab.start(id, Builder::new(id, [(A, "a")]).unwrap()).unwrap();
     }
+    lab.submit(A, Command::NewCluster);
     lab.run(10 * MILLI);
     assert_eq!(node(&lab, A).role(), Role::Leader, "a sole voter leads without a timeout");
     assert_eq!(rejection(&mut lab, A, &Command::TransferLeadership(None)), Refusal::NoOtherVoter);
@@ -128,6 +202,7 @@ pub(crate) fn a_change_does_not_build_on_an_uncommitted_membership() {
     let learn = |id| Command::ChangeMembership(vec![Change::AddLearner { id, address: "new".into() }]);
     let mut lab = cluster(|builder| builder);
     assert!(matches!(outcome(&mut lab, A, learn(D)), Event::Proposed { .. }));
+    lab.run(SECOND);
     lab.lose(|from, to, _| from == A || to == A);
     lab.submit(A, Command::Propose("in the place of the next leader's no-op".into()));
     lab.submit(A, learn(NodeId(5)));
@@ -175,6 +250,7 @@ fn a_campaign_elects_a_node_of_a_new_cluster_before_any_timeout() {
     for id in [A, B, C, D] {
         lab.start(id, builder(id)).unwrap();
     }
+    lab.submit(A, Command::NewCluster);
     assert_eq!(rejection(&mut lab, D, &Command::Campaign), Refusal::NotAVoter { node: D });
     assert!(matches!(outcome(&mut lab, C, Command::Campaign), Event::Done { .. }));
     lab.run(20 * MILLI);
@@ -229,7 +305,8 @@ fn poll(
 #[test]
 pub(crate) fn a_snapshot_is_requested_again_after_a_timeout_until_one_is_accepted() {
     let builder = Builder::new(A, [(A, "a")]).unwrap().configure(|config| config.log_bytes_max = 1_000);
-    let mut node = Stepper::new(builder.start(Image::default(), Seed::from_parts(1, 0), Time::ZERO).unwrap());
+    let mut node =
+        Stepper::new(builder.start(founded_image(A, 1), Seed::from_parts(1, 0), Time::ZERO).unwrap());
     let mut now = Time::ZERO;
     node.submit(now, Command::Propose(vec![0; 600].into()));
     let requests = |events: Vec<Event>| {
@@ -250,7 +327,8 @@ pub(crate) fn a_snapshot_is_requested_again_after_a_timeout_until_one_is_accepte
 #[test]
 fn a_full_log_asks_for_a_snapshot_although_it_is_short() {
     let builder = Builder::new(A, [(A, "a")]).unwrap().configure(|config| config.log_bytes_max = 1_000);
-    let mut node = Stepper::new(builder.start(Image::default(), Seed::from_parts(1, 0), Time::ZERO).unwrap());
+    let mut node =
+        Stepper::new(builder.start(founded_image(A, 1), Seed::from_parts(1, 0), Time::ZERO).unwrap());
     let mut now = Time::ZERO;
     let compact = |upto| Command::Compact { upto, state: Bytes::new() };
     let mut propose = || {
@@ -314,7 +392,7 @@ fn an_invalid_list_of_initial_members_is_an_error() {
     assert_eq!(Builder::new::<&str>(A, []), Err(QuorumError::Empty.into()));
 }
 
-/// The proposals that a node has delivered, and where it has reported `D` as a learner.
+/// The proposals that a node has delivered, and where it has reported `D` as a learner: without its WAL, and with it.
 fn history(events: &[(NodeId, Event)], node: NodeId) -> Vec<Bytes> {
     let mut history = Vec::new();
     for (_, event) in events.iter().filter(|(id, _)| *id == node) {
@@ -337,7 +415,7 @@ pub(crate) fn a_node_that_catches_up_or_restarts_reports_a_membership_at_its_pla
         lab.submit(A, command);
         lab.run(SECOND);
     }
-    assert_eq!(history(&lab.take_events(), A), ["before", "learner", "after"]);
+    assert_eq!(history(&lab.take_events(), A), ["before", "learner", "learner", "after"]);
 
     lab.crash(B);
     for id in [B, C] {
@@ -347,17 +425,18 @@ pub(crate) fn a_node_that_catches_up_or_restarts_reports_a_membership_at_its_pla
 
     let events = lab.take_events();
     for id in [B, C] {
-        assert_eq!(history(&events, id), ["before", "learner", "after"], "node {id}");
+        assert_eq!(history(&events, id), ["before", "learner", "learner", "after"], "node {id}");
     }
 }
 
 #[test]
 fn polling_at_the_last_instant_ends() {
-    let mut node =
-        Stepper::new(builder(A).start(Image::default(), Seed::from_parts(7, 0), Time::ZERO).unwrap());
-    node.submit(Time::ZERO, Command::Read);
-    let effects = std::iter::from_fn(|| node.poll(Time::MAX));
-    assert!((1..100).contains(&effects.take(100).count()));
+    for image in [Image::default(), founded_image(A, 3)] {
+        let mut node = Stepper::new(builder(A).start(image, Seed::from_parts(7, 0), Time::ZERO).unwrap());
+        node.submit(Time::ZERO, Command::Read);
+        let effects = std::iter::from_fn(|| node.poll(Time::MAX));
+        assert!((1..100).contains(&effects.take(100).count()));
+    }
 }
 
 /// A follower turns its edits into a whole membership, based on the one that it knows. A new learner, and the first entry

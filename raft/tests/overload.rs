@@ -18,6 +18,7 @@ use crate::{
 #[derive(Default)]
 pub(crate) struct Proposals {
     pub(crate) elections: usize,
+    is_created: bool,
 }
 
 impl Workload for Proposals {
@@ -26,6 +27,10 @@ impl Workload for Proposals {
     fn start(&mut self, lab: &mut Lab<RaftNode>, id: NodeId) {
         let voters = Voters::majority(IDS).expect("three voters");
         lab.start(id, Config::new(id, voters).into()).expect("the defaults are valid");
+        if !self.is_created {
+            self.is_created = true;
+            lab.submit(id, Command::NewCluster);
+        }
     }
 
     fn write(&mut self, lab: &mut Lab<RaftNode>, id: NodeId, _: usize, payload: Bytes) -> Option<Tag> {
@@ -106,6 +111,7 @@ pub(crate) fn a_follower_forwards_its_queue_after_all_batches_were_rejected() {
         let voters = Voters::majority(IDS).expect("three voters");
         lab.start(id, Config::new(id, voters).into()).expect("the defaults are valid");
     }
+    lab.submit(IDS[0], Command::NewCluster);
     lab.run(2 * SECOND);
 
     let leader = lab.node(IDS[0]).and_then(|node| node.status().leader).expect("it was elected");

@@ -7,6 +7,8 @@ use quorate_machine::{Lab, NodeId, Rng};
 use quorate_quorum::Voters;
 use quorate_raft::{Body, Command, Config, Index, RaftNode, Role};
 
+use crate::node::create;
+
 const IDS: [NodeId; 3] = [NodeId(1), NodeId(2), NodeId(3)];
 const CHUNKS: u32 = 200;
 
@@ -21,6 +23,7 @@ pub(crate) fn an_overtaken_commit_is_not_forgotten() {
     for id in IDS {
         lab.start(id, config(id).into()).expect("a valid configuration");
     }
+    create(&mut lab, &IDS);
     lab.run(Duration::from_secs(2));
     let leads = |id: &NodeId| lab.node(*id).is_some_and(|node| node.status().role == Role::Leader);
     let leader = IDS.into_iter().find(leads).expect("a leader");
@@ -41,9 +44,11 @@ pub(crate) fn an_overtaken_commit_is_not_forgotten() {
 #[test]
 pub(crate) fn overtaken_chunks_are_sent_about_once() {
     let mut lab: Lab<RaftNode> = Lab::new();
-    for id in [IDS[0], IDS[1]] {
+    for id in IDS {
         lab.start(id, config(id).into()).expect("a valid configuration");
     }
+    create(&mut lab, &IDS);
+    lab.crash(IDS[2]);
     lab.submit(IDS[0], Command::Propose("hello".into()));
     lab.run(Duration::from_secs(2));
     for id in [IDS[0], IDS[1]] {

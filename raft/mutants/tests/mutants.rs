@@ -17,6 +17,8 @@ mod links;
 mod tests {
     pub(crate) mod departures;
     pub(crate) mod disk;
+    pub(crate) mod first_start;
+    pub(crate) mod groups;
     pub(crate) mod hostile;
     pub(crate) mod images;
     pub(crate) mod limits;
@@ -24,13 +26,15 @@ mod tests {
     pub(crate) mod node;
     pub(crate) mod overload;
     pub(crate) mod protocol;
-    pub(crate) mod rejoining;
     pub(crate) mod reordered;
     pub(crate) mod repair;
+    pub(crate) mod replacing;
+    pub(crate) mod wrong_paths;
 }
 
 #[path = "../../tests/paper"]
 mod paper {
+    pub(crate) mod admission;
     pub(crate) mod catch_up;
     pub(crate) mod changes;
     pub(crate) mod early;
@@ -40,10 +44,11 @@ mod paper {
     pub(crate) mod long_replay;
     pub(crate) mod ranges;
     pub(crate) mod reads;
-    pub(crate) mod rejoin;
     pub(crate) mod restored;
     pub(crate) mod scenarios;
+    pub(crate) mod stored;
     pub(crate) mod transfer;
+    pub(crate) mod wals;
 }
 
 use std::{env, fs};
@@ -55,7 +60,7 @@ use quorate_raft::{
 use quorate_sim::{Plan, explore::explore, hunt::Seeded, laws, run, shrink};
 use quorate_subjects::{
     endurance,
-    raft::{Cluster, lost_disks, members, plans},
+    raft::{Cluster, members, plans},
 };
 
 use self::{paper::*, tests::*};
@@ -81,12 +86,6 @@ const SIMULATIONS: &[hunt::Simulation] = &[
         "outages",
         400,
         |seed| members::Cluster.outage_plan(seed),
-        |mutant| Seeded::in_plans(mutant, members::Cluster),
-    ),
-    (
-        "rejoins",
-        400,
-        |seed| members::Cluster.rejoin_plan(seed),
         |mutant| Seeded::in_plans(mutant, members::Cluster),
     ),
     ("endurance", 60, endurance::plan, |mutant| {
@@ -158,15 +157,4 @@ fn exploration_finds_the_shortest_counterexample() {
         let found = report.counterexample.as_ref().map(|found| (found.breach.invariant, found.actions));
         assert_eq!(found, Some((invariant, actions)), "{mutant}: {report}");
     }
-}
-
-#[test]
-fn exploration_finds_the_write_that_a_plain_empty_restart_loses() {
-    plant("RejoinIsIgnored");
-    let scope =
-        "nodes 3, commands 0, wakes 1, crashes 1, delays 0".parse().unwrap_or_else(|error| panic!("{error}"));
-    let report = explore(&lost_disks::Cluster, &scope);
-
-    let found = report.counterexample.as_ref().map(|found| (found.breach.invariant, found.actions));
-    assert_eq!(found, Some(("electable logs are complete", 14)), "{report}");
 }

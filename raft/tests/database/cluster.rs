@@ -11,8 +11,10 @@ use std::{
 };
 
 use quorate_machine::Rng;
+use quorate_raft::WalId;
 use quorate_raft::node::{
-    Builder, Bytes, Change, Command, Durable, Event, Image, Index, Lab, Message, NodeId, RaftNode, Role, Seed,
+    Builder, Bytes, Change, Command, Durable, Event, IgnoreReason, Image, Index, Lab, Message, NodeId,
+    RaftNode, Role, Seed,
 };
 
 use super::{
@@ -113,16 +115,14 @@ impl Cluster {
         for id in 0..settings.voters {
             cluster.start(NodeId(id))?;
         }
+        cluster.lab.submit(NodeId(0), Command::NewCluster);
         cluster.run_until(Duration::from_secs(10), |it| it.history.writes_acknowledged > 20)?;
         Ok(cluster)
     }
 
     pub(super) fn start(&mut self, id: NodeId) -> Result<()> {
         let members = (0..self.settings.voters).map(|id| (NodeId(id), ""));
-        let mut builder = Builder::new(id, members)?;
-        if self.nodes.contains_key(&id) {
-            builder = builder.rejoin(self.rng.draw());
-        }
+        let builder = Builder::new(id, members)?;
 
         let node = self.nodes.entry(id).or_default();
         let database = Database { defect: self.settings.defect, ..node.stored };
@@ -229,10 +229,35 @@ impl Cluster {
         }]));
     }
 
+    /// Whether the leader's latest membership is settled, and has all nodes with their current WALs.
+    pub(super) fn has_all_members(&self) -> bool {
+        let Some(leader) = self.leader().map(|id| self.raft(id)) else { return false };
+        let is_member = |id: &NodeId| self.wal(*id).is_some() && leader.members().wal(*id) == self.wal(*id);
+        leader.are_members_settled() && self.nodes.keys().all(is_member)
+    }
+
+    fn wal(&self, id: NodeId) -> Option<WalId> {
+        Some(self.lab.disk(id)?.identity.as_ref()?.own.wal)
+    }
+
+    /// The operator's next step: remove a member whose WAL is lost, or else add a missing node.
+    pub(super) fn repair(&mut self) {
+        let Some(leader) = self.leader() else { return };
+        let members = self.raft(leader).members();
+        let target = members.target();
+
+        let is_lost = |id: &&NodeId| members.wal(**id).is_some_and(|named| Some(named) != self.wal(**id));
+        if let Some(&id) = target.iter().find(is_lost) {
+            self.lab.submit(leader, Command::ChangeMembership(vec![Change::Remove { id }]));
+        } else if let Some(&id) = self.nodes.keys().find(|id| !members.addresses().contains_key(id)) {
+            self.add_voter(id);
+        }
+    }
+
     /// Whether the node lags by less than half a second.
     pub(super) fn has_caught_up(&self, id: NodeId) -> bool {
         let Some(raft) = self.lab.node(id) else { return false };
-        !raft.is_rejoining() && raft.status().delivered.plus(10) >= self.history.acknowledged
+        raft.waiting().is_none() && raft.status().delivered.plus(10) >= self.history.acknowledged
     }
 
     pub(super) fn run(&mut self, duration: Duration) -> Result<()> {
@@ -293,7 +318,7 @@ impl Cluster {
     pub(super) fn on_event(&mut self, id: NodeId, event: &Event) -> Result<()> {
         let raft = self.lab.node(id).unwrap();
         self.log_bytes_peak = self.log_bytes_peak.max(raft.status().log_bytes);
-        let ignored = raft.last_ignored();
+        let ignored = raft.last_ignored().filter(|ignored| ignored.reason != IgnoreReason::FromOtherWal);
         assert!(!ignored.is_some_and(|ignored| ignored.reason.needs_operator()), "{ignored:?}");
 
         let replica = self.nodes.get_mut(&id).unwrap().replica.as_mut().unwrap();
@@ -326,7 +351,7 @@ impl Cluster {
             Fetch(shared)
         };
 
-        if replica.admits(&message, start_fetch)? {
+        if replica.admits(self.lab.node(to).unwrap(), &message, start_fetch)? {
             if self.is_rough && self.rng.below(10) == 0 {
                 self.lab.send(from, to, message.clone());
             }

@@ -17,6 +17,7 @@ pub(super) fn run(seed: u64) -> Result<Cluster> {
 
     while cluster.lab.now() < Time::ZERO + Duration::from_secs(120) {
         inject(&mut cluster, &mut rng)?;
+        cluster.repair();
 
         // Many crashes follow a fetch closely, before or after the WAL has the snapshot.
         cluster.run_until(rng.span(TICK..Duration::from_secs(4)), |it| ending_fetch(it).is_some())?;
@@ -64,11 +65,10 @@ fn inject(cluster: &mut Cluster, rng: &mut Rng) -> Result<()> {
         3 => cluster.set_network(1 << cluster.leader().unwrap_or(id).0, true),
         4..8 => cluster.set_network(0, true),
         8 => cluster.submit_to_leader(Command::TransferLeadership(None)),
-        9 if cluster.nodes.keys().all(|id| has_wal(cluster, *id)) => {
+        9 if cluster.has_all_members() && cluster.nodes.keys().all(|id| has_wal(cluster, *id)) => {
             cluster.crash(id);
             cluster.lose_wal(id);
             cluster.lose_database(id);
-            cluster.run(Duration::from_secs(6))?; // until the old process's messages are gone
         }
         10 if count == cluster.settings.voters => {
             cluster.start(NodeId(count))?;
@@ -87,7 +87,7 @@ fn inject(cluster: &mut Cluster, rng: &mut Rng) -> Result<()> {
 /// Whether the node runs, and would still count as a voter after a crash.
 fn has_wal(cluster: &Cluster, id: NodeId) -> bool {
     let has_entries = cluster.lab.disk(id).is_some_and(|image| image.last() > Index::ZERO);
-    has_entries && cluster.is_up(id) && !cluster.raft(id).is_rejoining()
+    has_entries && cluster.is_up(id)
 }
 
 fn heal(cluster: &mut Cluster) -> Result<()> {
@@ -103,10 +103,11 @@ fn heal(cluster: &mut Cluster) -> Result<()> {
     let before = cluster.history.writes_acknowledged;
     assert!(cluster.run_until(limit, |it| it.history.writes_acknowledged > before + 40)?, "no writes");
 
-    // The first attempt to add the joining node may have been lost.
-    let joining = NodeId(cluster.settings.voters);
-    if ids.contains(&joining) {
-        cluster.add_voter(joining);
+    let deadline = cluster.lab.now() + limit;
+    while !cluster.has_all_members() {
+        assert!(cluster.lab.now() < deadline, "a node is not added");
+        cluster.repair();
+        cluster.run(Duration::from_secs(1))?;
     }
     assert!(cluster.run_until(limit, |it| ids.iter().all(|id| it.has_caught_up(*id)))?, "a node lags");
 

@@ -3,9 +3,10 @@
 use std::{cell::Cell, rc::Rc, time::Duration};
 
 use quorate_raft::{
-    Body, Payload,
-    node::{Builder, Bytes, Entry, Event, Image, Index, LogId, Message, NodeId, RaftNode, Seed, Term, Time},
+    Body, ClusterId, Envelope, Payload, WalId,
+    node::{Builder, Bytes, Entry, Event, Index, LogId, Message, NodeId, RaftNode, Seed, Term, Time},
 };
+use quorate_subjects::raft::founded_image;
 
 use super::{
     model::{Database, Fetch, State, Transfer},
@@ -27,7 +28,7 @@ impl Follower {
         let started = Replica::start(
             Database::default(),
             builder,
-            Image::default(),
+            founded_image(NodeId(1), 2),
             Seed::from_parts(7, 0),
             Time::ZERO,
         );
@@ -35,7 +36,16 @@ impl Follower {
         Self { replica, raft, transfers: Vec::new() }
     }
 
+    fn envelope(&self) -> Envelope {
+        let identity = self.raft.identity();
+        Envelope { cluster: identity.cluster, from: identity.initial[1].wal, to: identity.own.wal }
+    }
+
     fn admits_snapshot(&mut self, index: u64) -> bool {
+        self.admits_snapshot_in(self.envelope(), index)
+    }
+
+    fn admits_snapshot_in(&mut self, envelope: Envelope, index: u64) -> bool {
         let last = LogId { term: Term(1), index: Index(index) };
         let body = Body::Snapshot { last, part: 0, parts: 2, bytes: Bytes::new(), round: 0 };
         let start_fetch = || {
@@ -43,7 +53,7 @@ impl Follower {
             self.transfers.push(Rc::clone(&transfer));
             Fetch(transfer)
         };
-        self.replica.admits(&Message { term: Term(1), body }, start_fetch).unwrap()
+        self.replica.admits(&self.raft, &Message { envelope, term: Term(1), body }, start_fetch).unwrap()
     }
 
     fn complete_fetch(&self, index: u64) {
@@ -115,4 +125,14 @@ fn the_part_of_a_batch_that_a_checkpoint_has_is_skipped() {
     follower.deliver(10, 11);
     follower.deliver(12, 15);
     assert_eq!(follower.replica.database.state, state_at(15));
+}
+
+#[test]
+fn a_snapshot_for_another_wal_or_cluster_starts_no_fetch() {
+    let mut follower = Follower::new();
+    let own = follower.envelope();
+    for envelope in [Envelope { to: WalId(1), ..own }, Envelope { cluster: ClusterId(1), ..own }] {
+        follower.admits_snapshot_in(envelope, 9);
+    }
+    assert_eq!(follower.transfers.len(), 0);
 }

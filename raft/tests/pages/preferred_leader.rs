@@ -25,6 +25,7 @@ fn the_leadership_moves_to_the_preferred_node() -> Result<(), Box<dyn std::error
     for (id, _) in members {
         lab.start(id, Builder::new(id, members)?)?;
     }
+    lab.submit(NodeId(1), Command::NewCluster);
     lab.submit(NodeId(1), Command::Campaign);
 
     for _ in 0..3 {

@@ -88,13 +88,14 @@ impl Server {
 fn a_proposal_gets_its_own_result_after_a_lost_wal() -> Result<()> {
     use std::time::Duration;
 
-    use quorate_raft::node::{Builder, Image, Lab, NodeId, RaftNode};
+    use quorate_raft::node::{Builder, Change, Image, Lab, NodeId, RaftNode};
 
     let members = [(NodeId(1), "a:7000"), (NodeId(2), "b:7000"), (NodeId(3), "c:7000")];
     let mut lab: Lab<RaftNode> = Lab::new();
     for (id, _) in members {
         lab.start(id, Builder::new(id, members)?)?;
     }
+    lab.submit(NodeId(1), Command::NewCluster);
 
     // Both proposals have the sequence number 1, because the node loses its WAL between them.
     let id = NodeId(3);
@@ -108,7 +109,11 @@ fn a_proposal_gets_its_own_result_after_a_lost_wal() -> Result<()> {
         assert_eq!(server.replies[&tag], Reply::Total(total));
 
         lab.replace_disk(id, Image::default());
-        lab.start(id, Builder::new(id, members)?.rejoin(server.start))?;
+        lab.start(id, Builder::new(id, members)?)?;
+        for change in [Change::Remove { id }, Change::AddVoter { id, address: "c:7000".into() }] {
+            lab.run(Duration::from_secs(2));
+            lab.submit(NodeId(1), Command::ChangeMembership(vec![change]));
+        }
     }
     Ok(())
 }

@@ -1,9 +1,10 @@
 //! The code of "Your own tables" in the advanced topics.
 
-use quorate_raft::node::{Chunk, Entry, Image, Index, LogId, NodeId, Record, Snapshot, Term};
+use quorate_raft::node::{Chunk, Entry, Identity, Image, Index, LogId, NodeId, Record, Snapshot, Term};
 
 #[derive(Default)]
 struct Tables {
+    identity: Option<Identity>,
     incarnation: u64,
     hard_state: (Term, Option<NodeId>),
     committed: Index,
@@ -17,6 +18,7 @@ struct Tables {
 impl Tables {
     fn apply(&mut self, record: Record) {
         match record {
+            Record::Identity(identity) => self.identity = Some(identity),
             Record::Incarnation(incarnation) => self.incarnation = incarnation,
             Record::Vote { term, vote } => self.hard_state = (term, vote),
             Record::Append { first, entries, committed } => {
@@ -37,10 +39,10 @@ impl Tables {
     }
 
     fn into_image(self) -> Image {
-        let Self { incarnation, hard_state: (term, vote), committed, base, .. } = self;
+        let Self { identity, incarnation, hard_state: (term, vote), committed, base, .. } = self;
         let entries = self.entries.into_values().collect();
         let snapshot = self.snapshot.map(|(last, chunks)| Snapshot::new(last, chunks));
-        Image { incarnation, term, vote, base, entries, committed, snapshot, partial: None }
+        Image { identity, incarnation, term, vote, base, entries, committed, snapshot, partial: None }
     }
 }
 
@@ -52,6 +54,7 @@ fn a_node_restarts_from_the_snapshot_in_its_tables() -> Result<(), Box<dyn std::
     let now = Time::ZERO;
     let mut tables = Tables::default();
     let mut node = Stepper::new(builder.clone().start(Image::default(), Seed::from_parts(7, 0), now)?);
+    node.submit(now, Command::NewCluster);
     node.submit(now, Command::Propose("x".into()));
 
     for now in (0..5).map(Time::from_nanos) {
@@ -73,5 +76,6 @@ fn a_node_restarts_from_the_snapshot_in_its_tables() -> Result<(), Box<dyn std::
 
     let restarted = builder.start(tables.into_image(), Seed::from_parts(7, 0), now)?;
     assert!(restarted.status().snapshot > LogId::ZERO);
+    assert_eq!(restarted.identity(), node.machine().identity());
     Ok(())
 }

@@ -3,7 +3,9 @@
 
 use std::time::Duration;
 
-use quorate_raft::node::{Builder, Command, Effect, Event, Image, NodeId, RaftNode, Seed, Stepper, Time};
+use quorate_raft::node::{
+    Builder, Change, Command, Effect, Event, Image, NodeId, RaftNode, Seed, Stepper, Time, Waiting,
+};
 
 type Result<T> = std::result::Result<T, Box<dyn std::error::Error>>;
 
@@ -13,15 +15,10 @@ struct Node {
     state: Vec<u8>,
 }
 
-/// `stamp` is `None` only when the cluster is created.
-fn start(id: u64, stamp: Option<u64>, now: Time) -> Result<Node> {
+fn start(id: u64, now: Time) -> Result<Node> {
     let members = [(NodeId(0), "a:7000"), (NodeId(1), "b:7000"), (NodeId(2), "c:7000")];
-    let mut builder = Builder::new(NodeId(id), members)?;
-    if let Some(stamp) = stamp {
-        builder = builder.rejoin(stamp);
-    }
-
-    let raft = Stepper::new(builder.start(Image::default(), Seed::from_parts(7, 0), now)?);
+    let seed = Seed::from_parts(7, now.as_nanos());
+    let raft = Stepper::new(Builder::new(NodeId(id), members)?.start(Image::default(), seed, now)?);
     Ok(Node { raft, state: Vec::new() })
 }
 
@@ -52,21 +49,28 @@ fn run(nodes: &mut [Node], now: &mut Time) {
 #[test]
 fn a_cluster_survives_a_rolling_restart_but_not_two_concurrent_ones() -> Result<()> {
     let mut now = Time::ZERO;
-    let mut nodes = [start(0, None, now)?, start(1, None, now)?, start(2, None, now)?];
+    let mut nodes = [start(0, now)?, start(1, now)?, start(2, now)?];
+    nodes[0].raft.submit(now, Command::NewCluster);
     nodes[0].raft.submit(now, Command::Propose("x".into()));
     run(&mut nodes, &mut now);
 
-    // The state survives a rolling restart. A real stamp is the Unix time in nanoseconds, or random.
-    for id in 0..3 {
-        nodes[id as usize] = start(id, Some(1), now)?;
+    // The state survives a rolling restart, if each node is removed and added again.
+    for id in [0, 1, 2].map(NodeId) {
+        nodes[id.0 as usize] = start(id.0, now)?;
         run(&mut nodes, &mut now);
+        assert_eq!(nodes[id.0 as usize].raft.machine().waiting(), Some(Waiting::Replacement));
+
+        for change in [Change::Remove { id }, Change::AddVoter { id, address: "new:7000".into() }] {
+            nodes[(id.0 as usize + 1) % 3].raft.submit(now, Command::ChangeMembership(vec![change]));
+            run(&mut nodes, &mut now);
+        }
     }
-    assert!(nodes.iter().all(|node| node.state == b"x" && !node.raft.machine().is_rejoining()));
+    assert!(nodes.iter().all(|node| node.state == b"x" && node.raft.machine().waiting().is_none()));
 
     // After two concurrent restarts, the cluster stays down.
-    nodes[0] = start(0, Some(2), now)?;
-    nodes[1] = start(1, Some(2), now)?;
+    nodes[0] = start(0, now)?;
+    nodes[1] = start(1, now)?;
     run(&mut nodes, &mut now);
-    assert!(nodes.iter().all(|node| node.raft.machine().leader().is_none()));
+    assert!(nodes.iter().all(|node| node.raft.machine().waiting() == Some(Waiting::LostMajority)));
     Ok(())
 }

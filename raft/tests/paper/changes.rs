@@ -3,11 +3,10 @@
 use quorate_machine::Tag;
 use quorate_quorum::Voters;
 use quorate_raft::{
-    Body, Builder, Chunk, Command, Event, Image, Index, Message, Refusal, Rejected, Role, Seed, Snapshot,
-    Time,
+    Body, Builder, Chunk, Command, Event, Image, Index, Refusal, Rejected, Role, Seed, Snapshot, Time,
 };
 
-use crate::lab::{ELECTION, HEARTBEAT, Lab, Packet, add, add_learner, carries_entries, id, remove};
+use crate::lab::{ELECTION, HEARTBEAT, Lab, add, add_learner, carries_entries, id, is_hello, remove};
 
 /// n1 leads, and has recorded the initial members.
 pub(crate) fn led(nodes: usize, initial: u64) -> Lab {
@@ -167,7 +166,7 @@ pub(crate) fn a_late_response_deposes_no_node() {
     let mut lab = led(3, 3);
     let term = lab.status(id(1)).term;
     let body = Body::PreVoted { campaign: term.next(), granted: true };
-    lab.deliver(Packet { from: id(1), to: id(2), message: Message { term, body } });
+    lab.deliver(lab.packet(id(1), id(2), term, body));
     lab.run();
     lab.run_heartbeats(id(1), 2);
     assert_eq!(lab.role(id(1)), Role::Leader);
@@ -355,7 +354,7 @@ fn a_joining_node_gets_no_vote_while_it_lags_by_more_than_two_election_timeouts(
     let two_election_timeouts = 12; // in heartbeats
     for (heartbeats, voters) in [(2, vec![1, 2, 3]), (two_election_timeouts + 1, vec![1])] {
         let mut lab = led(3, 1);
-        lab.isolate(id(3));
+        lab.lose(|packet| packet.to == id(3) && !is_hello(packet));
         lab.change(id(1), [add(2, "n2"), add(3, "n3")]);
         lab.run_heartbeats(id(1), 2);
 
@@ -391,13 +390,13 @@ fn a_rebuilt_snapshot_keeps_the_members() {
     assert_eq!(raft.members(), lab.raft(id(1)).members());
 }
 
-/// A leader treats initial voters that are joint like a change that another leader has begun.
+/// A leader treats the joint initial voters of an earlier release like a change that another leader has begun.
 #[test]
 fn joint_initial_voters_become_the_new_side() {
     let [old, new] = [[3, 4, 5], [1, 2, 3]].map(|side| side.map(id));
     let voters = Voters::joint(new, old).expect("distinct ids");
     let incoming: Vec<_> = voters.incoming().map(|voter| voter.0).collect();
-    let mut lab = Lab::changing_with(5, 5, |config| config.voters = voters.clone());
+    let mut lab = Lab::changing_with(5, 5, |config| config.voters = voters.clone()).of_last_release();
     lab.elect(id(3));
     lab.run_heartbeats(id(3), 3);
     let write = lab.propose_and_run(id(3), "a");
@@ -483,8 +482,7 @@ fn proposals_cannot_pose_as_members() {
 pub(crate) fn the_handshake_of_the_last_release_is_answered() {
     let mut lab = led(3, 3);
     let mut responses = |from, to, body| {
-        let message = Message { term: lab.status(id(1)).term, body };
-        lab.deliver(Packet { from: id(from), to: id(to), message });
+        lab.deliver(lab.packet(id(from), id(to), lab.status(id(1)).term, body));
         lab.wire.drain(..).map(|packet| packet.message.body).collect::<Vec<_>>()
     };
 

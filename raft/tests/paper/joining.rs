@@ -1,10 +1,10 @@
 //! A joining node campaigns if its log keeps the voters from winning. These tests also run with mutants.
 
-use quorate_raft::{Body, LogId, Message, Role};
+use quorate_raft::{Body, LogId, Role};
 
 use crate::{
     changes::{is_done, led},
-    lab::{Lab, Packet, add, add_learner, at, carries_entries, id, is_append},
+    lab::{Lab, add, add_learner, at, carries_entries, id, is_append},
 };
 
 /// Two leaders fail while n4 joins. Only n1 has the joint configuration, and only n4 has the no-op with which n2
@@ -12,10 +12,10 @@ use crate::{
 fn with_a_replaced_joint_configuration() -> Lab {
     let mut lab = led(4, 3);
     lab.change(id(1), [add(4, "new")]);
-    let begun_at = lab.status(id(1)).last.index;
+    let named_at = lab.status(id(1)).last.index.next();
     lab.lose(move |packet| {
         carries_entries(packet)
-            && matches!(packet.message.body, Body::Append { prev, .. } if prev.index >= begun_at)
+            && matches!(packet.message.body, Body::Append { prev, .. } if prev.index >= named_at)
     });
     lab.run_heartbeats(id(1), 3);
     lab.crash(id(1), usize::MAX);
@@ -78,8 +78,7 @@ pub(crate) fn a_joining_candidate_does_not_count_its_own_vote() {
 /// Whether n4 starts an election after n1 has asked for its pre-vote, with a log that ends with `last`.
 fn campaigns_after_prevote(lab: &mut Lab, last: LogId) -> bool {
     lab.campaign(id(4));
-    let message = Message { term: lab.status(id(4)).term, body: Body::PreVote { last } };
-    lab.deliver(Packet { from: id(1), to: id(4), message });
+    lab.deliver(lab.packet(id(1), id(4), lab.status(id(4)).term, Body::PreVote { last }));
     lab.campaign(id(4));
     lab.status(id(4)).counters.elections > 0
 }

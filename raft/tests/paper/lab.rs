@@ -17,12 +17,13 @@ use quorate_machine::{
 };
 use quorate_quorum::Voters;
 use quorate_raft::{
-    Body, Builder, Change, Command, Config, Entry, Event, Image, Index, LogId, Message, Payload, RaftNode,
-    Record, Refusal, Role, Status, Term,
+    Body, Builder, Change, ClusterId, Command, Config, Entry, Envelope, Event, Identity, Image, Index, LogId,
+    Message, Payload, Peer, RaftNode, Record, Refusal, Role, Stage, Status, Term, WalId,
 };
 
 pub const ELECTION: Duration = Duration::from_millis(300);
 pub const HEARTBEAT: Duration = Duration::from_millis(50);
+const CLUSTER: ClusterId = ClusterId(9);
 
 /// A message on the network.
 #[derive(Clone, Debug)]
@@ -54,6 +55,7 @@ pub struct Lab {
     nodes: BTreeMap<NodeId, Node>,
     /// The messages on the network, in the order in which they were sent.
     pub wire: VecDeque<Packet>,
+    cluster: ClusterId,
     loses: Rule,
     tags: u64,
 }
@@ -67,7 +69,7 @@ pub fn at(term: u64, index: u64) -> LogId {
 }
 
 impl Lab {
-    /// A cluster of `nodes` nodes that have never run.
+    /// A cluster of `nodes` nodes that has just been created.
     pub fn new(nodes: usize) -> Self {
         Self::with(&vec![&[][..]; nodes], |_| {})
     }
@@ -94,7 +96,7 @@ impl Lab {
         })
     }
 
-    /// Nodes that have never run. The first ones are members, the others can be added.
+    /// The first nodes have just created a cluster. The others have empty WALs, and can be added.
     pub fn changing(nodes: usize, initial: u64) -> Self {
         Self::changing_with(nodes, initial, |_| {})
     }
@@ -108,11 +110,28 @@ impl Lab {
         Self::build(&vec![&[][..]; nodes], adjust)
     }
 
+    /// Gives the initial members WALs as 0.1.13 has begun them.
+    pub fn of_last_release(mut self) -> Self {
+        self.cluster = ClusterId::ZERO;
+        for id in self.ids() {
+            if self.node(id).config.voters.contains(id) {
+                self.restart_from(id, Image { incarnation: 1, ..Image::default() });
+            }
+        }
+        self.run();
+        self
+    }
+
     fn build(logs: &[&[u64]], adjust: impl Fn(&mut Config)) -> Self {
         let ids = (1..).map(NodeId).take(logs.len());
         let voters = Voters::majority(ids.clone()).expect("distinct ids");
-        let mut lab =
-            Self { nodes: BTreeMap::new(), wire: VecDeque::new(), loses: Box::new(|_| false), tags: 0 };
+        let mut lab = Self {
+            nodes: BTreeMap::new(),
+            wire: VecDeque::new(),
+            cluster: CLUSTER,
+            loses: Box::new(|_| false),
+            tags: 0,
+        };
         for (id, log) in ids.zip(logs) {
             let mut config = Config {
                 election_timeout: ELECTION,
@@ -120,6 +139,7 @@ impl Lab {
                 ..Config::new(id, voters.clone())
             };
             adjust(&mut config);
+            let disk = Image { identity: initial_identity(&config), ..image_of(log) };
             let node = Node {
                 config,
                 raft: None,
@@ -127,7 +147,7 @@ impl Lab {
                 now: Time::ZERO,
                 gap_due_at: None,
                 starts: 0,
-                disk: image_of(log),
+                disk,
                 unsynced: VecDeque::new(),
                 holds_disk: false,
                 events: Vec::new(),
@@ -165,6 +185,19 @@ impl Lab {
 
     pub fn role(&self, id: NodeId) -> Role {
         self.status(id).role
+    }
+
+    /// The WAL on the node's disk. A node outside the lab has one too.
+    pub fn wal(&self, id: NodeId) -> WalId {
+        let identity = self.nodes.get(&id).and_then(|node| node.disk.identity.as_ref());
+        let first = if self.cluster == ClusterId::ZERO { WalId::ZERO } else { first_wal(id) };
+        identity.map_or(first, |identity| identity.own.wal)
+    }
+
+    /// A message between the current WALs of two nodes.
+    pub fn packet(&self, from: NodeId, to: NodeId, term: Term, body: Body) -> Packet {
+        let envelope = Envelope { cluster: self.cluster, from: self.wal(from), to: self.wal(to) };
+        Packet { from, to, message: Message { envelope, term, body } }
     }
 
     /// The terms of the entries that the node's log holds.
@@ -233,6 +266,12 @@ impl Lab {
         }
     }
 
+    /// Feeds a message that no node has sent. It is never lost.
+    pub fn inject(&mut self, from: NodeId, to: NodeId, term: Term, body: Body) {
+        let message = self.packet(from, to, term, body).message;
+        self.feed(to, Input::Receive { from, message });
+    }
+
     /// Delivers messages, syncs disks, and wakes the nodes that are due now, until nothing is left to do. No
     /// time passes.
     pub fn run(&mut self) {
@@ -243,10 +282,10 @@ impl Lab {
         panic!("the nodes never stop sending");
     }
 
-    /// Wakes a node if its deadline is now. Returns whether it was.
+    /// Wakes a node if it is due. Returns whether it was.
     pub fn flush(&mut self, id: NodeId) -> bool {
         let node = self.node(id);
-        let wants = node.raft.as_ref().is_some_and(|raft| raft.deadline() == Some(node.now));
+        let wants = node.raft.as_ref().is_some_and(|raft| raft.deadline() <= Some(node.now));
         if wants {
             self.feed(id, Input::Wake);
             // A machine with more to do asks for the next instant.
@@ -398,11 +437,11 @@ impl Lab {
         self.restart_from(id, image);
     }
 
-    /// Erases the node's disk, and starts it again as `Builder::rejoin` does.
-    pub fn wipe(&mut self, id: NodeId, stamp: u64) {
-        let mut image = Image::default();
-        image.rejoin_if_empty(stamp);
-        self.restart_from(id, image);
+    /// Erases the node's disk, and starts it again. It has then recorded the id of its new WAL.
+    pub fn wipe(&mut self, id: NodeId) {
+        self.restart_from(id, Image::default());
+        self.flush(id);
+        self.sync(id);
     }
 
     pub fn restart_from(&mut self, id: NodeId, image: Image) {
@@ -610,6 +649,10 @@ pub fn is_append(packet: &Packet) -> bool {
     matches!(packet.message.body, Body::Append { .. })
 }
 
+pub fn is_hello(packet: &Packet) -> bool {
+    matches!(packet.message.body, Body::Hello(_))
+}
+
 pub fn carries_entries(packet: &Packet) -> bool {
     matches!(&packet.message.body, Body::Append { entries, .. } if !entries.is_empty())
 }
@@ -617,6 +660,22 @@ pub fn carries_entries(packet: &Packet) -> bool {
 /// Whether sender and receiver are on the same side of a partition.
 pub fn within(packet: &Packet, side: &BTreeSet<NodeId>) -> bool {
     side.contains(&packet.from) == side.contains(&packet.to)
+}
+
+fn first_wal(id: NodeId) -> WalId {
+    WalId(100 + id.0)
+}
+
+/// What the first start has left on the disk of an initial member.
+fn initial_identity(config: &Config) -> Option<Identity> {
+    if !config.voters.contains(config.id) {
+        return None;
+    }
+
+    let peer = |node| Peer { node, wal: first_wal(node) };
+    let mut initial: Vec<Peer> = config.voters.ids().iter().copied().map(peer).collect();
+    initial.sort();
+    Some(Identity { own: peer(config.id), stage: Stage::Admitted, cluster: CLUSTER, initial })
 }
 
 fn image_of(log: &[u64]) -> Image {

@@ -1,8 +1,8 @@
 //! Lease reads: thesis §6.4.1.
 
-use quorate_raft::{Body, Event, Index, Message, Role, Term};
+use quorate_raft::{Body, Event, Index, Role, Term};
 
-use crate::lab::{ELECTION, Lab, Packet, id};
+use crate::lab::{ELECTION, Lab, id};
 
 fn three_with_leases() -> Lab {
     Lab::with(&[&[], &[], &[]], |config| config.lease_reads = true)
@@ -71,7 +71,7 @@ fn s6_4_1_a_higher_term_does_not_end_the_promise() {
         }
         let request_vote = |lab: &mut Lab| {
             for body in [Body::Nudge, Body::Vote { last: lab.status(id(2)).last }] {
-                lab.deliver(Packet { from: id(3), to: id(2), message: Message { term: Term(2), body } });
+                lab.deliver(lab.packet(id(3), id(2), Term(2), body));
             }
             lab.sync(id(2));
             lab.disk(id(2)).vote

@@ -2,6 +2,7 @@
 //! version of the 2014 paper, "thesis" is Ongaro's.
 #![expect(clippy::wildcard_enum_match_arm, reason = "tests ignore irrelevant variants")]
 
+mod admission;
 mod catch_up;
 mod changes;
 mod clients;
@@ -16,12 +17,13 @@ mod long_replay;
 mod ranges;
 mod reads;
 mod reasons;
-mod rejoin;
 mod replication;
 mod restored;
 mod scenarios;
 mod snapshots;
+mod stored;
 mod transfer;
+mod wals;
 mod windows;
 
 /// `docs/design/paper.md` says which function implements a rule. Each must exist in the file that it names.

@@ -3,8 +3,7 @@
 use std::{ops::Range, time::Duration};
 
 use bytes::Bytes;
-use quorate_machine::Input;
-use quorate_raft::{Body, Command, Entries, Entry, Event, Index, LogId, Message, Payload, Role, Term};
+use quorate_raft::{Body, Command, Entries, Entry, Event, Index, LogId, Payload, Role, Term};
 
 use crate::lab::{HEARTBEAT, Lab, at, id};
 
@@ -13,7 +12,7 @@ const MILLI: Duration = Duration::from_millis(1);
 /// Feeds n1 a message from n2, in n1's term.
 fn receive(lab: &mut Lab, body: Body) {
     let term = lab.status(id(1)).term.max(Term(1));
-    lab.feed(id(1), Input::Receive { from: id(2), message: Message { term, body } });
+    lab.inject(id(2), id(1), term, body);
     lab.sync(id(1));
 }
 

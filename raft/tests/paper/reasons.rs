@@ -44,7 +44,7 @@ fn a_denied_vote_has_its_reason() {
 }
 
 #[test]
-fn messages_of_past_leaders_and_to_a_rejoining_node_need_no_operator() {
+fn messages_of_past_leaders_and_for_another_wal_need_no_operator() {
     let lab = &mut Lab::of_logs(&[&[2], &[], &[]]);
     assert_ignored(lab, 2, 1, Body::Nudge, "of term 1, but the current term is 2", false);
     assert_ignored(lab, 9, 2, Body::Nudge, "node 9 is not a member", false);
@@ -54,9 +54,12 @@ fn messages_of_past_leaders_and_to_a_rejoining_node_need_no_operator() {
     receive(lab, 2, 2, Body::SteppedDown);
     assert_ignored(lab, 2, 2, append(at(2, 1), &[], 0), "is no longer the leader", false);
 
-    lab.wipe(id(1), 7);
-    lab.run();
-    assert_ignored(lab, 3, 3, Body::Vote { last: at(2, 1) }, "until this node has rejoined", false);
+    let request = lab.packet(id(3), id(1), Term(3), Body::Vote { last: at(2, 1) });
+    lab.wipe(id(1));
+    lab.deliver(request);
+    let ignored = lab.raft(id(1)).last_ignored().expect("a reason");
+    assert!(ignored.to_string().contains("for another write-ahead log of this node"), "{ignored}");
+    assert!(!ignored.reason.needs_operator());
 }
 
 #[test]

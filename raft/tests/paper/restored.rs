@@ -1,11 +1,9 @@
 //! Nodes whose disks are restored from older copies, which the paper rules out.
 
-use quorate_machine::{Input, NodeId};
-use quorate_raft::{
-    Body, Entry, Event, IgnoreReason, Index, LogId, Message, Payload, Refusal, Rejected, Role, Term,
-};
+use quorate_machine::NodeId;
+use quorate_raft::{Body, Entry, Event, IgnoreReason, Index, LogId, Payload, Refusal, Rejected, Role, Term};
 
-use crate::lab::{Lab, at, carries_entries, id};
+use crate::lab::{Lab, add, at, carries_entries, id, remove};
 
 fn reason(lab: &Lab, node: NodeId) -> Option<IgnoreReason> {
     lab.raft(node).last_ignored().map(|ignored| ignored.reason)
@@ -24,7 +22,7 @@ pub(crate) fn append(prev: LogId, terms: &[u64], committed: u64) -> Body {
 
 /// Delivers a message to node 1.
 pub(crate) fn receive(lab: &mut Lab, from: u64, term: u64, body: Body) {
-    lab.feed(id(1), Input::Receive { from: id(from), message: Message { term: Term(term), body } });
+    lab.inject(id(from), id(1), Term(term), body);
 }
 
 /// Node 1 has a log with the terms 1, 1, 3, 3, 3, and has committed four entries.
@@ -264,13 +262,16 @@ pub(crate) fn a_loss_is_forgotten_when_the_follower_has_the_entries_again() {
 }
 
 #[test]
-pub(crate) fn a_follower_that_rejoins_is_not_reported() {
+pub(crate) fn a_follower_that_is_replaced_is_not_reported() {
     let mut lab = with_restored_follower();
     lab.run_heartbeats(id(1), 3);
     lab.crash(id(2), 0);
     lab.run_heartbeats(id(1), 10);
 
-    lab.wipe(id(2), 7);
+    lab.wipe(id(2));
+    lab.change(id(1), [remove(2)]);
+    lab.run_heartbeats(id(1), 3);
+    lab.change(id(1), [add(2, "")]);
     lab.lose(|packet| packet.to == id(2) && carries_entries(packet));
     lab.run_heartbeats(id(1), 20);
     assert!(!reports_loss(&lab));

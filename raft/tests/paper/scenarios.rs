@@ -1,11 +1,9 @@
 //! Rare coincidences, in which a correct node and a certain mutant behave differently.
 
-use quorate_machine::{Input, NodeId, Tag};
-use quorate_raft::{
-    Body, Command, Entries, Entry, Event, Index, LogId, Message, Payload, Refusal, Role, Term,
-};
+use quorate_machine::{NodeId, Tag};
+use quorate_raft::{Body, Command, Entries, Entry, Event, Index, LogId, Payload, Refusal, Role, Term};
 
-use crate::lab::{Lab, Packet, at, carries_entries, id, is_append, propose};
+use crate::lab::{Lab, at, carries_entries, id, is_append, propose};
 
 fn is_done(lab: &Lab, tag: Tag) -> bool {
     matches!(lab.outcome(tag), Some(Event::Proposed { .. } | Event::Readable { .. }))
@@ -176,7 +174,7 @@ pub(crate) fn figure_8() -> Lab {
     }
     lab.wire.clear();
     let body = Body::Append { prev: at(2, 2), entries: Entries::new(), committed: Index(0), round: 0 };
-    lab.wire.push_back(Packet { from: id(1), to: id(2), message: Message { term: Term(4), body } });
+    lab.wire.push_back(lab.packet(id(1), id(2), Term(4), body));
     lab.exchange(id(1), id(2));
     lab.wire.clear();
     assert_eq!((lab.status(id(1)).term.0, lab.log(id(1))), (4, vec![1, 2, 4]));
@@ -289,7 +287,7 @@ pub(crate) fn the_last_index_is_never_used() {
     let entries = [Entry { term: Term(1), payload: Payload::Noop }].into_iter().collect();
     let append = Body::Append { prev: last, entries, committed: last.index, round: 0 };
     for body in [snapshot, append] {
-        lab.feed(id(1), Input::Receive { from: id(2), message: Message { term: Term(1), body } });
+        lab.inject(id(2), id(1), Term(1), body);
         lab.run();
     }
     assert_eq!(lab.status(id(1)).counters.nonsense, 2);
@@ -301,8 +299,7 @@ pub(crate) fn the_last_index_is_never_used() {
 pub(crate) fn a_longer_log_in_a_lower_term_is_elected() {
     let mut lab = Lab::with(&[&[1, 1, 1], &[1], &[1]], |_| {});
     for node in [2, 3] {
-        let message = Message { term: Term(8), body: Body::Nudge };
-        lab.feed(id(node), Input::Receive { from: id(1), message });
+        lab.inject(id(1), id(node), Term(8), Body::Nudge);
     }
     lab.run();
     lab.campaign(id(1));
@@ -353,7 +350,7 @@ pub(crate) fn own_chunks_are_never_completed_by_a_leader() {
     let last = lab.status(id(3)).last;
     let term = lab.status(id(3)).term;
     let body = Body::Snapshot { last, part: 1, parts: 2, bytes: "leader's".into(), round: 0 };
-    lab.feed(id(3), Input::Receive { from: id(1), message: Message { term, body } });
+    lab.inject(id(1), id(3), term, body);
     assert_eq!(lab.status(id(3)).counters.installs, 0);
 }
 
@@ -396,7 +393,7 @@ fn receive_entry(lab: &mut Lab, term: u64, prev: LogId, entry: Entry, committed:
     let from = id(2 - term % 2);
     let entries = [entry].into_iter().collect();
     let body = Body::Append { prev, entries, committed: Index(committed), round: 0 };
-    lab.feed(id(5), Input::Receive { from, message: Message { term: Term(term), body } });
+    lab.inject(from, id(5), Term(term), body);
     lab.run();
 }
 
@@ -462,7 +459,7 @@ pub(crate) fn a_node_does_not_reject_its_own_incomplete_snapshot() {
 
 fn receive_snapshot(lab: &mut Lab, last: LogId) {
     let body = Body::Snapshot { last, part: 0, parts: 1, bytes: "state".into(), round: 0 };
-    lab.feed(id(1), Input::Receive { from: id(2), message: Message { term: Term(2), body } });
+    lab.inject(id(2), id(1), Term(2), body);
 }
 
 fn highest_acknowledged(lab: &Lab) -> Index {
@@ -488,7 +485,7 @@ pub(crate) fn replaced_entries_do_not_make_a_snapshot_durable() {
     let mut lab = Lab::of_logs(&[&[1], &[1], &[1]]);
     let entries = [Entry { term: Term(1), payload: Payload::Noop }].into_iter().cycle().take(2).collect();
     let body = Body::Append { prev: at(1, 1), entries, committed: Index::ZERO, round: 0 };
-    lab.feed(id(1), Input::Receive { from: id(3), message: Message { term: Term(1), body } });
+    lab.inject(id(3), id(1), Term(1), body);
     receive_snapshot(&mut lab, at(2, 3));
     lab.sync_first(id(1), lab.unsynced(id(1)).len() - 1);
     let early = highest_acknowledged(&lab);
@@ -506,7 +503,7 @@ pub(crate) fn long_batches_are_delivered_one_by_one_up_to_the_commit_index() {
     for (batch, (prev, committed)) in commands.chunks(40).zip(appends) {
         let entry = |data: &Vec<u8>| Entry { term: Term(1), payload: Payload::Data(data.clone().into()) };
         let body = Body::Append { prev, entries: batch.iter().map(entry).collect(), committed, round: 0 };
-        lab.feed(id(1), Input::Receive { from: id(3), message: Message { term: Term(1), body } });
+        lab.inject(id(3), id(1), Term(1), body);
     }
     lab.isolate(id(1));
     lab.run();
@@ -532,7 +529,7 @@ pub(crate) fn a_late_rejection_resends_nothing_that_is_acknowledged() {
     let acknowledgement = Body::Appended { matched: Index(2), round: 0 };
     let rejection = Body::Rejected { prev: Index(3), hint: at(0, 0), round: 0 };
     for body in [acknowledgement, rejection] {
-        lab.feed(id(1), Input::Receive { from: id(2), message: Message { term, body } });
+        lab.inject(id(2), id(1), term, body);
     }
     lab.flush(id(1));
 

@@ -3,7 +3,7 @@
 
 use std::{cell::Cell, rc::Rc};
 
-use quorate_raft::{Body, Event, Index, Message, Refusal, Role};
+use quorate_raft::{Body, Event, Index, Refusal, Role};
 
 use crate::{
     changes::{self, is_done},
@@ -261,8 +261,7 @@ pub(crate) fn proposals_in_flight_survive_a_transfer() {
 fn only_the_sender_of_a_notice_has_stepped_down() {
     let mut lab = Lab::with_leader(3);
     lab.restart_with(id(3), |_| {});
-    let message = Message { term: lab.status(id(1)).term, body: Body::SteppedDown };
-    lab.deliver(Packet { from: id(2), to: id(3), message });
+    lab.deliver(lab.packet(id(2), id(3), lab.status(id(1)).term, Body::SteppedDown));
     lab.run_heartbeats(id(1), 1);
     assert_eq!(lab.status(id(3)).leader, Some(id(1)));
 }
@@ -294,7 +293,7 @@ fn a_leader_that_transfers_leadership_remembers_few_batches() {
     let term = lab.status(id(1)).term;
     for sequence in 1..50 {
         let body = Body::Forward { incarnation: 1, sequence, payloads: vec!["x".into()].into() };
-        lab.deliver(Packet { from: id(2), to: id(1), message: Message { term, body } });
+        lab.deliver(lab.packet(id(2), id(1), term, body));
     }
     lab.lose(|_| false);
     let given_back = Rc::new(Cell::new(0));

@@ -34,7 +34,8 @@ impl Cluster {
         self.settings.changes_members = true;
         let builder = self.builder(FOUNDER);
         let mut disk = Image::default();
-        for record in builder.bootstrap(last, state.encode(self.rng.draw())).expect("a sole member") {
+        let seed = Seed::from_parts(self.rng.draw(), 0);
+        for record in builder.bootstrap(last, state.encode(self.rng.draw()), seed).expect("a sole member") {
             RaftNode::absorb(&mut disk, record).expect("the records of a bootstrap are valid");
         }
 

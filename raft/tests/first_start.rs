@@ -1,0 +1,211 @@
+//! How a cluster is created, and that nothing else creates one. `paper/admission.rs` tests each rule.
+#![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
+
+use std::{cell::RefCell, rc::Rc};
+
+use quorate_raft::{
+    Body, ConfigError, Durable as _, Image, Lab, NodeId, RecordError, RecoverError, Refusal, Seed, Time,
+    Voters,
+    node::{Builder, Change, Command, Config, Event, RaftNode, Record},
+};
+
+use crate::node::{
+    A, B, C, D, MILLI, add, builder, cluster, create, listing, node, outcome, proposals, rejection, wipe,
+    writes,
+};
+
+const E: NodeId = NodeId(5);
+
+fn started(ids: &[NodeId]) -> Lab<RaftNode> {
+    let mut lab = Lab::new();
+    for id in ids {
+        lab.start(*id, listing(*id, ids)).unwrap();
+    }
+    lab
+}
+
+#[test]
+pub(crate) fn empty_nodes_form_a_cluster_only_on_request() {
+    for ids in [&[A][..], &[A, B], &[A, B, C], &[A, B, C, D, E]] {
+        let mut lab = started(ids);
+        assert!(!writes(&mut lab, A, "x"), "{ids:?}");
+
+        create(&mut lab, ids);
+        assert!(writes(&mut lab, A, "x"), "{ids:?}");
+        assert_eq!(rejection(&mut lab, A, &Command::NewCluster), Refusal::ClusterExists);
+    }
+}
+
+#[test]
+fn requests_on_all_nodes_create_one_cluster() {
+    let mut lab = started(&[A, B, C]);
+    for id in [A, B, C] {
+        lab.submit(id, Command::NewCluster);
+    }
+    assert!(writes(&mut lab, A, "x"));
+    assert!([B, C].iter().all(|id| node(&lab, *id).identity().cluster == node(&lab, A).identity().cluster));
+}
+
+#[test]
+fn a_request_survives_a_restart_before_the_others_run() {
+    let mut lab = Lab::new();
+    lab.start(A, builder(A)).unwrap();
+    assert!(matches!(outcome(&mut lab, A, Command::NewCluster), Event::Done { .. }));
+
+    for id in [A, B, C] {
+        lab.start(id, builder(id)).unwrap();
+    }
+    assert!(writes(&mut lab, A, "x"));
+}
+
+#[test]
+fn a_crash_at_any_step_of_the_first_start_only_delays_it() {
+    for crashing in [A, B] {
+        for steps in 0..60 {
+            let mut lab = started(&[A, B, C]);
+            outcome(&mut lab, A, Command::NewCluster);
+            for _ in 0..steps {
+                lab.next_step(Time::MAX);
+            }
+
+            lab.start(crashing, builder(crashing)).unwrap();
+            assert!(writes(&mut lab, A, "x"), "{crashing} crashes after {steps} steps");
+        }
+    }
+}
+
+/// `C` is cut off at some moment of the first start, and returns when `B` has failed.
+#[test]
+pub(crate) fn a_cluster_that_has_acknowledged_a_write_survives_one_failure() {
+    let mut acknowledged = 0;
+    for messages in 0..16 {
+        let mut lab = started(&[A, B, C]);
+        let mut received = 0;
+        lab.lose(move |_, to, _| {
+            received += u32::from(to == C);
+            to == C && received > messages
+        });
+        lab.submit(A, Command::NewCluster);
+        if !writes(&mut lab, A, "x") {
+            continue;
+        }
+
+        acknowledged += 1;
+        lab.crash(B);
+        lab.lose(|_, _, _| false);
+        assert!(writes(&mut lab, A, "y"), "after {messages} messages");
+    }
+    assert!(acknowledged > 0);
+}
+
+#[test]
+fn nodes_with_different_lists_form_no_cluster() {
+    let mut lab = started(&[A, B, C, D, E]);
+    for id in [A, B] {
+        lab.start(id, builder(id)).unwrap();
+    }
+    for id in [A, C] {
+        lab.submit(id, Command::NewCluster);
+    }
+    lab.run(100 * MILLI);
+
+    lab.lose(|from, to, _| (from <= B) != (to <= B));
+    assert_eq!([A, C].map(|id| writes(&mut lab, id, "x")), [false; 2]);
+}
+
+/// They list all future members, and do not reach the only current one.
+#[test]
+fn joining_nodes_form_no_cluster_of_their_own() {
+    let mut lab = started(&[A]);
+    create(&mut lab, &[A]);
+
+    lab.lose(|from, to, _| from == A || to == A);
+    for id in [B, C] {
+        lab.start(id, builder(id)).unwrap();
+    }
+    lab.submit(B, Command::NewCluster);
+    assert!(!writes(&mut lab, B, "x"));
+}
+
+/// Two initial members have been replaced, and are started again. Then the third one loses its disk.
+#[test]
+fn empty_initial_members_start_no_second_cluster() {
+    let mut lab = cluster(|builder| builder);
+    lab.start(E, builder(E)).unwrap();
+    let changes = vec![add(D), add(E), Change::Remove { id: A }, Change::Remove { id: B }];
+    lab.submit(C, Command::ChangeMembership(changes));
+    assert!(writes(&mut lab, D, "x"));
+
+    lab.lose(|from, to, _| (from <= C) != (to <= C));
+    for id in [A, B, C] {
+        wipe(&mut lab, id);
+    }
+    assert!(writes(&mut lab, D, "y"));
+    assert!(!writes(&mut lab, C, "elsewhere"));
+}
+
+#[test]
+pub(crate) fn late_messages_of_the_first_start_do_not_admit_a_later_wal() {
+    let mut lab = started(&[A, B, C]);
+    let hellos = Rc::new(RefCell::new(Vec::new()));
+    let copies = Rc::clone(&hellos);
+    lab.lose(move |from, to, message| {
+        if to == B && matches!(message.body, Body::Hello(_)) {
+            copies.borrow_mut().push((from, message.clone()));
+        }
+        false
+    });
+    create(&mut lab, &[A, B, C]);
+    lab.crash(C);
+    assert!(writes(&mut lab, A, "x"));
+
+    lab.crash(A);
+    wipe(&mut lab, B);
+    for (from, message) in hellos.take() {
+        lab.send(from, B, message);
+        lab.run(10 * MILLI);
+    }
+    assert!(node(&lab, B).waiting().is_some());
+
+    lab.start(C, builder(C)).unwrap();
+    assert!(!writes(&mut lab, C, "y"));
+
+    lab.start(A, builder(A)).unwrap();
+    assert!(writes(&mut lab, C, "z"));
+    assert_eq!(proposals(&lab, C), ["x", "z"]);
+}
+
+#[test]
+pub(crate) fn a_later_start_draws_another_wal_id_from_the_same_number() {
+    let wal = |unix_nanos| {
+        let node = builder(A).start(Image::default(), Seed::from_parts(7, unix_nanos), Time::ZERO);
+        node.unwrap().identity().own.wal
+    };
+    assert_ne!(wal(1), wal(2));
+}
+
+#[test]
+pub(crate) fn a_node_does_not_start_from_the_wal_of_another_one() {
+    let mut lab = cluster(|builder| builder);
+    for owner in [B, D] {
+        lab.replace_disk(C, lab.disk(owner).unwrap().clone());
+        let error = lab.start(C, builder(C)).unwrap_err();
+        assert!(matches!(error, RecoverError::OtherNode { id: C, found, .. } if found == owner), "{error:?}");
+        assert!(error.to_string().contains("check the node's id and the path"), "{error}");
+    }
+}
+
+#[test]
+pub(crate) fn the_records_of_two_wals_are_not_mixed() {
+    let mut lab = cluster(|builder| builder);
+    let mut image = wipe(&mut lab, C);
+    let other = Record::Identity(node(&lab, C).identity().clone());
+    assert_eq!(RaftNode::absorb(&mut image, other), Err(RecordError::OtherIdentity.into()));
+}
+
+#[test]
+fn an_empty_node_rejects_a_joint_list() {
+    let config = Config::new(A, Voters::joint([A, B], [A, C]).unwrap());
+    let started = Builder::from(config).start(Image::default(), Seed::from_parts(1, 0), Time::ZERO);
+    assert_eq!(started.err(), Some(ConfigError::JointVoters.into()));
+}
