@@ -14,9 +14,11 @@ use crate::{
     coverage::{Case, Coverage, Mark},
     history::{self, History},
     messages,
-    network::{DELAY_MAX, Duplicate, Network},
+    network::{Duplicate, Network},
     node::{Node, Report, Request, Start, Status, Version},
+    released,
     settings::{Draw, NODES, Protocol, Settings},
+    wal_ids,
 };
 
 /// A command whose outcome must be checked.
@@ -31,7 +33,6 @@ struct Server {
     applied: u64,
     /// The highest index that the server has applied since it got its disk.
     reached: u64,
-    rejoin_stamp: Option<u64>,
 }
 
 pub struct Cluster {
@@ -40,6 +41,8 @@ pub struct Cluster {
     pub settings: Settings,
     pub history: History,
     pub coverage: Coverage,
+    /// Whether changes may add a node. While the versions are mixed, that ignores the upgrade step.
+    pub may_add: bool,
     servers: BTreeMap<NodeId, Server>,
     writes: u64,
     open: BTreeMap<Tag, Open>,
@@ -51,7 +54,8 @@ pub struct Cluster {
 
 /// The nodes and the network.
 impl Cluster {
-    pub fn new(protocol: Protocol, seed: u64, upgraded: &[NodeId]) -> Self {
+    /// Starts all nodes with the release, and lets them begin their WALs.
+    pub fn new(protocol: Protocol, seed: u64) -> Self {
         let mut rng = Rng::new(seed).fork(1);
         let (duplicate_sender, duplicates) = mpsc::channel();
         let mut cluster = Self {
@@ -60,6 +64,7 @@ impl Cluster {
             rng,
             history: History::default(),
             coverage: Coverage::default(),
+            may_add: true,
             servers: BTreeMap::new(),
             writes: 0,
             open: BTreeMap::new(),
@@ -69,10 +74,10 @@ impl Cluster {
         };
 
         for id in NODES {
-            let version = if upgraded.contains(&id) { Version::Current } else { Version::Released };
-            cluster.servers.insert(id, Server { version, applied: 0, reached: 0, rejoin_stamp: None });
+            cluster.servers.insert(id, Server { version: Version::Released, applied: 0, reached: 0 });
             cluster.start(id);
         }
+        cluster.run(Duration::from_millis(10));
         cluster
     }
 
@@ -86,9 +91,8 @@ impl Cluster {
         if !self.settings.keeps_state {
             server.applied = 0;
         }
-        let Server { version, applied, rejoin_stamp, .. } = *server;
-        let Ok(()) =
-            self.lab.start(id, Start { id, version, settings: self.settings, applied, rejoin_stamp });
+        let Server { version, applied, .. } = *server;
+        let Ok(()) = self.lab.start(id, Start { id, version, settings: self.settings, applied });
     }
 
     /// Crashes a node. Sometimes it has just replaced its WAL by a checkpoint.
@@ -103,6 +107,7 @@ impl Cluster {
         } else {
             self.lab.crash(id);
         }
+        self.check_wal(id);
     }
 
     /// Crashes a node and restarts it with the current code, from the records that the release has written.
@@ -112,16 +117,27 @@ impl Cluster {
         self.start(id);
     }
 
-    /// Crashes a node and empties its disk. It waits until the node's messages are gone, as a rejoin requires.
+    /// Restarts a node of the current code with an empty disk.
     pub fn wipe(&mut self, id: NodeId) {
         self.crash(id);
         self.lab.replace_disk(id, Vec::new());
-        self.run(DELAY_MAX);
+        self.servers.insert(id, Server { version: Version::Current, applied: 0, reached: 0 });
+        self.start(id);
+    }
 
-        let server = self.servers.get_mut(&id).unwrap();
-        server.applied = 0;
-        server.reached = 0;
-        server.rejoin_stamp = Some(self.lab.now().as_nanos());
+    /// The release must open a WAL of Raft until a node is added, and never one whose membership it would misread.
+    pub fn check_wal(&mut self, id: NodeId) {
+        if self.settings.protocol == Protocol::Paxos {
+            return;
+        }
+
+        let wal = self.lab.disk(id).unwrap();
+        let readable = wal.iter().take_while(|record| released::reads_raft_record(record)).count();
+        assert!(self.may_add || readable == wal.len(), "{id} has stored a record that the release lacks");
+        assert!(!wal_ids::are_stored(&wal[..readable]), "the release opens a prefix of the WAL of {id}");
+        if wal_ids::are_stored(wal) {
+            self.coverage.count_unreadable("stored membership");
+        }
     }
 
     pub fn set_network(&mut self, network: &Network) {
@@ -228,8 +244,17 @@ impl Cluster {
             Report::SnapshotNeeded { upto } => self.compact(id, upto),
             Report::Removed => self.mark(Mark::Removal, id),
             Report::Received(packet) => {
+                if self.settings.protocol != Protocol::Paxos {
+                    assert_eq!(wal_ids::in_message(&packet.bytes), None, "the release decodes WAL ids");
+                }
                 let kind = messages::check(self.settings.protocol, &packet.bytes);
                 self.coverage.count_message(packet.sender, kind);
+            }
+            Report::Undecodable(packet) => {
+                assert!(self.may_add, "{id} cannot decode {packet:?}{}", self.describe());
+                assert_eq!(self.servers[&id].version, Version::Released, "{id} cannot decode {packet:?}");
+                let place = wal_ids::in_message(&packet.bytes);
+                self.coverage.count_unreadable(place.expect("only WAL ids are new"));
             }
             Report::Succeeded(tag) => {
                 self.end(tag, true);

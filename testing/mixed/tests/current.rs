@@ -28,7 +28,7 @@ pub fn describe(protocol: Protocol, bytes: &[u8]) -> Description {
         return paxos::describe(bytes);
     }
 
-    let quorate_raft::Message { term, body } = driver::decode(bytes);
+    let quorate_raft::Message { term, body, .. } = driver::decode(bytes);
     Description { header: format!("{term:?}"), body: format!("{body:?}") }
 }
 

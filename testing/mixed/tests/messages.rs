@@ -22,8 +22,6 @@ pub const RAFT_KINDS: &[&str] = &[
     "TimeoutNow",
     "NotAppended",
     "Removed",
-    "RequestBarrier",
-    "BarrierCommitted",
     "MissingRange",
     "RejectedWithRanges",
     "QuerySupport",

@@ -21,8 +21,6 @@ pub struct Start {
     pub settings: Settings,
     /// The last index in the application's state.
     pub applied: u64,
-    /// Set once the node has lost its disk.
-    pub rejoin_stamp: Option<u64>,
 }
 
 /// An encoded message. The state machines see only the bytes.
@@ -65,6 +63,8 @@ pub enum Report {
     Removed,
     /// A message of the other version has arrived.
     Received(Packet),
+    /// The node has dropped a message that it cannot decode.
+    Undecodable(Packet),
     Succeeded(Tag),
     Rejected(Tag),
     Unknown(Tag),
@@ -78,7 +78,6 @@ pub struct Status {
     pub voters: Vec<NodeId>,
     pub learners: Vec<NodeId>,
     pub is_changing: bool,
-    pub is_rejoining: bool,
     /// How many messages the node has ignored because no correct peer would send them.
     pub invalid_messages: u64,
 }

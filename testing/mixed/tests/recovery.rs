@@ -8,7 +8,7 @@ use crate::{
     cluster::Cluster,
     coverage::Mark,
     network::{DELAY_MAX, Network},
-    node::Request,
+    node::{Membership, Request},
     settings::{Draw, NODES, Protocol},
     storm::draw_change,
 };
@@ -22,13 +22,8 @@ const ATTEMPTS: usize = 3;
 /// Ends all faults. Every member must catch up without the help of a later command, and each kind of command must succeed.
 pub fn check(cluster: &mut Cluster) {
     heal(cluster);
-    let rejoining: Vec<_> =
-        NODES.into_iter().filter(|id| cluster.status(*id).unwrap().is_rejoining).collect();
     cluster.run(DELAY_MAX);
     settle(cluster);
-    for id in rejoining {
-        cluster.mark(Mark::Rejoin, id);
-    }
 
     if cluster.settings.protocol != Protocol::FixedRaft {
         change_membership(cluster);
@@ -41,10 +36,35 @@ pub fn check(cluster: &mut Cluster) {
     settle(cluster);
     for id in NODES {
         cluster.assert_no_invalid_messages(id);
+        cluster.check_wal(id);
     }
 }
 
-fn heal(cluster: &mut Cluster) {
+/// Ends all faults. Then the operator removes a node whose disk is lost, and adds it again.
+pub fn replace(cluster: &mut Cluster, id: NodeId) {
+    heal(cluster);
+    cluster.run(DELAY_MAX);
+    for to in [Membership::Absent, Membership::Voter] {
+        assert!(repeat_change(cluster, id, to), "{id} does not become {to:?}{}", cluster.describe());
+    }
+}
+
+/// Submits a change to the leader once per second. Returns whether it has completed in time.
+pub fn repeat_change(cluster: &mut Cluster, id: NodeId, to: Membership) -> bool {
+    for _ in 0..PATIENCE.as_secs() {
+        if let [leader] = cluster.leaders()[..] {
+            let status = cluster.status(leader).unwrap();
+            if status.membership(id) == to && !status.is_changing && status.committed == status.last {
+                return true;
+            }
+            cluster.lab.submit(leader, Request::Change { id, to });
+        }
+        cluster.run(Duration::from_secs(1));
+    }
+    false
+}
+
+pub fn heal(cluster: &mut Cluster) {
     cluster.set_network(&Network::default());
     for id in NODES {
         cluster.lab.delay_disk(id, Duration::from_millis(1));
@@ -66,7 +86,7 @@ fn settled_leader(cluster: &Cluster) -> Option<NodeId> {
 
     let has_caught_up = |id: NodeId| {
         let member = cluster.status(id).unwrap();
-        cluster.applied(id) == status.last && !member.is_rejoining && !member.is_changing
+        cluster.applied(id) == status.last && !member.is_changing
     };
     let is_complete = status.committed == status.last && status.last == cluster.history.last_index();
     let is_settled =
@@ -79,7 +99,7 @@ fn change_membership(cluster: &mut Cluster) {
     for _ in 0..ATTEMPTS {
         let leader = settle(cluster);
         let status = cluster.status(leader).unwrap();
-        let (id, to) = draw_change(cluster, &status);
+        let Some((id, to)) = draw_change(cluster, &status) else { return };
         let member = cluster.rng.pick(&status.members());
 
         let tag = cluster.lab.submit(member, Request::Change { id, to });

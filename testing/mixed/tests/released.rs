@@ -36,6 +36,10 @@ pub fn describe(protocol: Protocol, bytes: &[u8]) -> Description {
     }
 }
 
+pub fn reads_raft_record(bytes: &[u8]) -> bool {
+    driver::try_decode::<released_raft::Record>(bytes).is_some()
+}
+
 const fn prepare_raft(node: raft_node::RaftNode, _: &Start) -> raft_node::RaftNode {
     node
 }

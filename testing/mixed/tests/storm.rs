@@ -16,26 +16,27 @@ struct Storm<'a> {
     network: Network,
     /// Most faults hit this node, so that they combine.
     victim: NodeId,
-    changes_members: bool,
+    changes: Changes,
 }
 
-/// Runs a storm on a cluster that has recovered, and leaves its last faults in place.
-pub fn run(cluster: &mut Cluster, upgraded: NodeId) {
-    let protocol = cluster.settings.protocol;
-    let leader = cluster.leaders()[0];
+/// Which membership changes the clients of a storm submit.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Changes {
+    None,
+    /// Other changes could remove a voter that is needed beside a lost disk.
+    OnlyAdditions,
+    Any,
+}
+
+/// Runs a storm, and leaves its last faults in place. All nodes must be running.
+pub fn run(cluster: &mut Cluster, upgraded: NodeId, changes: Changes) {
+    let leader = cluster.leaders().first().copied().unwrap_or(upgraded);
     let status = cluster.status(leader).unwrap();
     let victim = if cluster.rng.percent(40) { leader } else { cluster.rng.pick(&status.members()) };
 
-    // A rejoin needs a majority of other voters, which a membership change could remove.
-    let wipes = protocol == Protocol::Raft && status.voters.len() >= 3 && cluster.rng.percent(25);
-    if wipes {
-        cluster.wipe(victim);
-    }
-    let changes_members = protocol != Protocol::FixedRaft && !wipes && cluster.rng.percent(60);
-
     let network = Network::draw(&mut cluster.rng);
     cluster.set_network(&network);
-    let mut storm = Storm { cluster, network, victim, changes_members };
+    let mut storm = Storm { cluster, network, victim, changes };
     if storm.cluster.rng.percent(50) {
         storm.cut_links(victim, Outage::AllMessages);
     }
@@ -59,17 +60,19 @@ pub fn run(cluster: &mut Cluster, upgraded: NodeId) {
 }
 
 /// Draws a change of one node's membership that keeps at least three voters, if there are that many.
-pub fn draw_change(cluster: &mut Cluster, status: &Status) -> (NodeId, Membership) {
-    loop {
-        let id = cluster.rng.pick(&NODES);
-        let to = cluster.rng.pick(&[Membership::Voter, Membership::Learner, Membership::Absent]);
-
-        let is_supported = to != Membership::Learner || cluster.settings.protocol == Protocol::Raft;
-        let keeps_voters = to == Membership::Voter || status.voters_after(id, to).len() >= 3;
-        if is_supported && keeps_voters && to != status.membership(id) {
-            return (id, to);
+pub fn draw_change(cluster: &mut Cluster, status: &Status) -> Option<(NodeId, Membership)> {
+    let mut changes = Vec::new();
+    for id in NODES {
+        for to in [Membership::Voter, Membership::Learner, Membership::Absent] {
+            let from = status.membership(id);
+            let is_supported = to != Membership::Learner || cluster.settings.protocol == Protocol::Raft;
+            let keeps_voters = to == Membership::Voter || status.voters_after(id, to).len() >= 3;
+            if is_supported && keeps_voters && to != from && (cluster.may_add || from != Membership::Absent) {
+                changes.push((id, to));
+            }
         }
     }
+    (!changes.is_empty()).then(|| cluster.rng.pick(&changes))
 }
 
 impl Storm<'_> {
@@ -100,10 +103,13 @@ impl Storm<'_> {
             18 if cluster.settings.protocol == Protocol::Raft => {
                 cluster.lab.submit(leader, Request::Transfer(any));
             }
-            19 if self.changes_members => {
+            // A paused node would apply the change to a later membership.
+            19 if self.changes != Changes::None && !cluster.lab.is_paused(either) => {
                 let Some(status) = cluster.status(either) else { return };
-                let (id, to) = draw_change(cluster, &status);
-                cluster.lab.submit(either, Request::Change { id, to });
+                let Some((id, to)) = draw_change(cluster, &status) else { return };
+                if self.changes == Changes::Any || status.membership(id) == Membership::Absent {
+                    cluster.lab.submit(either, Request::Change { id, to });
+                }
             }
             _ => {}
         }

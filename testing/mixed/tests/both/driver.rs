@@ -54,7 +54,10 @@ impl<M: Adapter> Process for Driver<M> {
         let now = machine::Time::from_nanos(now.as_nanos());
         let input = match input {
             Input::Receive { from, message } => {
-                let decoded = decode(&message.bytes);
+                let Some(decoded) = try_decode(&message.bytes) else {
+                    out.emit(Report::Undecodable(message));
+                    return;
+                };
                 if message.sender != self.version {
                     out.emit(Report::Received(message));
                 }
@@ -127,9 +130,18 @@ fn encode(value: &impl Serialize) -> Vec<u8> {
     postcard::to_allocvec(value).unwrap()
 }
 
+pub fn try_decode<T: DeserializeOwned>(bytes: &[u8]) -> Option<T> {
+    let (value, rest) = postcard::take_from_bytes(bytes).ok()?;
+    assert!(
+        rest.is_empty(),
+        "{} decodes only a part of this {}: {bytes:?}",
+        module_path!(),
+        type_name::<T>()
+    );
+    Some(value)
+}
+
 pub fn decode<T: DeserializeOwned>(bytes: &[u8]) -> T {
-    let Ok((value, [])) = postcard::take_from_bytes(bytes) else {
-        panic!("{} cannot decode this {}: {bytes:?}", module_path!(), type_name::<T>());
-    };
-    value
+    try_decode(bytes)
+        .unwrap_or_else(|| panic!("{} cannot decode this {}: {bytes:?}", module_path!(), type_name::<T>()))
 }

@@ -15,13 +15,10 @@ use crate::{
 impl Adapter for RaftNode {
     fn start(start: &Start, image: Image, seed: Seed, now: Time) -> Self {
         let members = (1..=start.settings.initial_members).map(|id| (NodeId(id), address(id)));
-        let mut builder = Builder::new(NodeId(start.id.0), members)
+        let builder = Builder::new(NodeId(start.id.0), members)
             .unwrap()
             .lease_reads(start.settings.lease_reads)
             .configure(|config| configure(config, start));
-        if let Some(stamp) = start.rejoin_stamp {
-            builder = builder.rejoin(stamp);
-        }
         let node = builder.start(image, seed, now).expect("the node must start");
         super::prepare_raft(node, start)
     }
@@ -63,7 +60,6 @@ impl Adapter for RaftNode {
             voters: members.voters().ids().iter().map(|id| lab::NodeId(id.0)).collect(),
             learners: members.learners().iter().map(|id| lab::NodeId(id.0)).collect(),
             is_changing: members.are_changing(),
-            is_rejoining: self.is_rejoining(),
             invalid_messages: status.counters.nonsense,
         }
     }
