@@ -141,7 +141,7 @@ impl Log {
         self.admission.on_hello(now, from, hello);
         self.record_identity(now, out);
         if hello.is_request {
-            send_hello(from, self.admission.response(self.standing_of(from)), out);
+            self.report_identity(from, out);
             return;
         }
 
@@ -186,6 +186,10 @@ impl Log {
         for node in self.admission.take_requests(now) {
             self.request_identity(node, out);
         }
+    }
+
+    pub(crate) fn report_identity(&self, to: NodeId, out: &mut OutboxOf<Self>) {
+        send_hello(to, self.admission.response(self.standing_of(to)), out);
     }
 
     pub(crate) fn request_identity(&self, node: NodeId, out: &mut OutboxOf<Self>) {

@@ -36,6 +36,10 @@ impl Demo for PaxosDemo {
         })
     }
 
+    fn new_cluster() -> Option<Command> {
+        Some(Command::NewCluster)
+    }
+
     fn fix_election_timeout(log: &mut Log, now: Time, timeout: Duration) {
         log.fix_election_timeout(now, timeout);
     }

@@ -85,6 +85,11 @@ impl Subject for Cluster {
         Image { identity: founded_with(id, voters(plan).ids(), |_| SHARED_WAL), ..Image::default() }
     }
 
+    fn disks_lost_max(&self, plan: &Plan) -> usize {
+        let others = usize::from(plan.nodes.saturating_sub(1));
+        if wals::are_lost(plan) { others + 1 } else { others / 2 }
+    }
+
     fn survives_wipe(&self) -> bool {
         true
     }

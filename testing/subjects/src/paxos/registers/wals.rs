@@ -1,6 +1,6 @@
 //! Plans that begin with empty write-ahead logs (WALs), and lose some of them during and after the first start.
 //!
-//! Every start requests a new cluster. Some node keeps its WAL, so no second cluster is legal.
+//! Every start requests a new cluster. Node 1 keeps its WAL, so no second cluster is legal.
 
 use core::time::Duration;
 
@@ -30,6 +30,7 @@ pub fn plan(seed: u64) -> Plan {
         plan.network.replay_span = plan.safety;
     }
 
+    plan.faults.retain(|(_, fault)| !matches!(fault, Fault::Wipe { .. }));
     for node in (2..=u64::from(plan.nodes)).map(NodeId) {
         let trigger = match rng.below(8) {
             0 => Trigger::AfterPersist { node, nth: 1 + rng.below(8) },
