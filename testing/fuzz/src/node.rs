@@ -68,8 +68,12 @@ pub(crate) struct Node<P: Protocol> {
 
 impl<P: Protocol> Node<P> {
     /// Starts a node with an empty disk. Each restart uses the next seed.
-    pub(crate) fn new(id: NodeId, mut protocol: P, seed: u64, now: Time) -> Self {
-        let machine = protocol.start(ImageOf::<P>::default(), Seed::from_parts(seed, 0), now);
+    pub(crate) fn new(id: NodeId, protocol: P, seed: u64, now: Time) -> Self {
+        Self::with_disk(id, protocol, ImageOf::<P>::default(), seed, now)
+    }
+
+    pub(crate) fn with_disk(id: NodeId, mut protocol: P, disk: ImageOf<P>, seed: u64, now: Time) -> Self {
+        let machine = protocol.start(disk.clone(), Seed::from_parts(seed, 0), now);
         Self {
             id,
             protocol,
@@ -77,8 +81,8 @@ impl<P: Protocol> Node<P> {
             out: OutboxOf::<P::Machine>::new(),
             seed,
             latest: now,
-            durable: ImageOf::<P>::default(),
-            written: ImageOf::<P>::default(),
+            durable: disk.clone(),
+            written: disk,
             unsynced: VecDeque::new(),
             last_ticket: None,
             submitted: 0,

@@ -8,7 +8,9 @@ use quorate_machine::{
     Durable as _, Effect, EffectOf, Input, Machine as _, NodeId, OutboxOf, Seed, Tag, Ticket, Time,
 };
 use quorate_quorum::Voters;
-use quorate_raft::{Command, Config, Event, Image, Index, Message, RaftNode, Record};
+use quorate_raft::{
+    ClusterId, Command, Config, Event, Identity, Image, Index, Message, Peer, RaftNode, Record, Stage, WalId,
+};
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -18,8 +20,8 @@ use crate::{
 
 /// The node under test.
 pub const ID: NodeId = NodeId(1);
-/// Its seed at every start.
-const SEED: u64 = 7;
+/// Its seed at every start, which also gives an empty WAL its id.
+pub const SEED: u64 = 7;
 
 /// An input, with the time since the last one.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -56,6 +58,10 @@ pub enum Happening {
     Compact(Index, Vec<Bytes>),
     /// The process crashes and restarts. It loses at most this many records, and no acknowledged ones.
     Crash(u16),
+    /// The process restarts with an empty disk. From then on, messages need the id of that WAL in their envelopes.
+    Wipe,
+    /// The caller asks for a new cluster.
+    NewCluster,
 }
 
 /// Small limits, so that inputs reach them. The first byte of the input selects them.
@@ -88,6 +94,8 @@ pub fn config(choice: u8, id: NodeId) -> Config {
 /// - a checkpoint folds to the same image as the records;
 /// - the node recovers from a crash that keeps all acknowledged records.
 ///
+/// The node begins as a member whose ids are all zero, so that messages without an envelope reach it.
+///
 /// The first byte selects the configuration. Then follow [`Turn`]s in postcard. Invalid ones are skipped byte
 /// by byte.
 pub fn machine(data: &[u8]) {
@@ -107,15 +115,11 @@ struct Harness {
 
 impl Harness {
     fn new(config: Config) -> Self {
-        let checks = Checks {
-            config,
-            delivered: Index::ZERO,
-            committed: Index::ZERO,
-            received_max: 0,
-            senders: BTreeSet::new(),
-            effects: 0,
-        };
-        Self { node: Node::new(ID, checks, SEED, START), now: START }
+        let own = Peer { node: ID, wal: WalId::ZERO };
+        let identity =
+            Identity { own, stage: Stage::Admitted, cluster: ClusterId::ZERO, initial: Vec::new() };
+        let disk = Image { identity: Some(identity), ..Image::default() };
+        Self { node: Node::with_disk(ID, Checks::new(config), disk, SEED, START), now: START }
     }
 
     fn play(&mut self, Turn { after_us, happening }: Turn) {
@@ -144,6 +148,10 @@ impl Harness {
             Happening::Read => self.submit(Command::Read),
             Happening::Compact(upto, chunks) => self.submit(Command::CompactChunks { upto, chunks }),
             Happening::Crash(lost) => self.node.crash(self.now, usize::from(lost)),
+            Happening::Wipe => {
+                self.node = Node::new(ID, Checks::new(self.node.protocol().config.clone()), SEED, self.now);
+            }
+            Happening::NewCluster => self.submit(Command::NewCluster),
         }
     }
 
@@ -233,6 +241,17 @@ impl Protocol for Checks {
 }
 
 impl Checks {
+    const fn new(config: Config) -> Self {
+        Self {
+            config,
+            delivered: Index::ZERO,
+            committed: Index::ZERO,
+            received_max: 0,
+            senders: BTreeSet::new(),
+            effects: 0,
+        }
+    }
+
     /// Allows for all outcomes and all answers to reads at once, full windows, and a complete snapshot.
     fn effects_max(&self) -> usize {
         let Config { outstanding_max, inflight_messages_max, snapshot_parts_max, .. } = &self.config;

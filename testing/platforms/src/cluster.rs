@@ -35,6 +35,11 @@ pub(crate) trait Application: Default {
 
     fn start(id: NodeId, image: Image<Self>, seed: Seed, now: Time) -> Self::Machine;
 
+    /// The command that creates the cluster, if the protocol needs one.
+    fn new_cluster() -> Option<Command<Self>> {
+        None
+    }
+
     fn command(number: u64) -> Command<Self>;
 
     fn react(&mut self, _event: Event<Self>) -> Option<Command<Self>> {
@@ -90,6 +95,9 @@ pub(crate) fn run<A: Application>(digest: &mut Digest) -> Tally {
     };
     for node in 0..IDS.len() {
         cluster.restart(node);
+    }
+    if let (Some(process), Some(command)) = (&mut cluster.processes[0], A::new_cluster()) {
+        process.stepper.submit(cluster.now, command);
     }
     cluster.advance(Duration::from_secs(2));
 

@@ -32,6 +32,7 @@ pub(crate) fn default_maglev(digest: &mut Digest) {
 fn write(digest: &mut Digest, builder: Builder) {
     let mut now = Time::ZERO;
     let mut node = Stepper::new(builder.start(Image::default(), Seed::from_parts(1, 0), now).unwrap());
+    node.submit(now, Command::NewCluster);
     let mut acknowledged = 0;
 
     for _ in 0..WRITES {

@@ -17,14 +17,16 @@ const SECOND: Duration = Duration::from_secs(1);
 
 pub(crate) fn raft(digest: &mut Digest) {
     let builder = node::Builder::new(ID, [(ID, "address")]).unwrap();
-    let event = respond::<node::RaftNode>(digest, builder, node::Command::ProposeAll(four_gibibytes()));
+    let list = node::Command::ProposeAll(four_gibibytes());
+    let event = respond::<node::RaftNode>(digest, builder, node::Command::NewCluster, list);
     let node::Event::Rejected { error, .. } = event else { unreachable!("Raft must reject a list of 4 GiB") };
     assert!(matches!(error.reason, node::Refusal::TooLarge { .. }), "{error}");
 }
 
 pub(crate) fn paxos(digest: &mut Digest) {
     let config = log::Config::new(ID, Voters::majority([ID]).unwrap());
-    let event = respond::<log::Log>(digest, config, log::Command::ProposeAll(four_gibibytes()));
+    let list = log::Command::ProposeAll(four_gibibytes());
+    let event = respond::<log::Log>(digest, config, log::Command::NewCluster, list);
     let is_too_large = matches!(event, log::Event::Refused { refusal: log::Refusal::TooLarge { .. }, .. });
     assert!(is_too_large, "Paxos must reject a list of 4 GiB");
 }
@@ -50,9 +52,15 @@ fn four_gibibytes() -> Vec<Bytes> {
 }
 
 /// The response of a single node, which is the leader, to a command.
-fn respond<M: Durable>(digest: &mut Digest, config: M::Config, command: M::Command) -> M::Event {
+fn respond<M: Durable>(
+    digest: &mut Digest,
+    config: M::Config,
+    new_cluster: M::Command,
+    command: M::Command,
+) -> M::Event {
     let mut lab = Lab::<M>::new();
     assert!(lab.start(ID, config).is_ok(), "the configuration is invalid");
+    lab.submit(ID, new_cluster);
     lab.run(SECOND);
     lab.take_events();
 

@@ -44,6 +44,10 @@ impl Application for Writer {
         Log::recover(config, image, seed, now).unwrap()
     }
 
+    fn new_cluster() -> Option<log::Command> {
+        Some(log::Command::NewCluster)
+    }
+
     fn command(number: u64) -> log::Command {
         if number % 5 == 0 { log::Command::Read } else { log::Command::Propose(payload(number)) }
     }
@@ -75,6 +79,10 @@ impl Application for Swapper {
     fn start(id: NodeId, image: Image<Self>, seed: Seed, now: Time) -> Registers {
         let config = registers::Config::new(id, Voters::majority(IDS).unwrap());
         Registers::recover(config, image, seed, now).unwrap()
+    }
+
+    fn new_cluster() -> Option<registers::Command> {
+        Some(registers::Command::NewCluster)
     }
 
     fn command(number: u64) -> registers::Command {

@@ -36,6 +36,10 @@ impl Application for Writer {
         builder.start(image, seed, now).unwrap()
     }
 
+    fn new_cluster() -> Option<Command> {
+        Some(Command::NewCluster)
+    }
+
     fn command(number: u64) -> Command {
         match number {
             20..23 => Command::TransferLeadership(None),

@@ -364,7 +364,7 @@ struct RaftRun {
     records: Vec<Record>,
 }
 
-/// Runs a cluster with a slow network that loses messages.
+/// Creates and runs a cluster with a slow network that loses messages.
 fn run_raft_cluster(seed: u64) -> RaftRun {
     const TURNS: usize = 160;
     const CRASH_TURN: usize = 120;
@@ -382,7 +382,7 @@ fn run_raft_cluster(seed: u64) -> RaftRun {
     let ids = raft::config(choice, raft::ID).voters.ids().to_vec();
     let start = Time::from_nanos(1 << 50);
     for id in ids.iter().copied() {
-        let node_seed = 7 + (id.0 + seed) % 7;
+        let node_seed = if id == raft::ID { raft::SEED } else { 7 + (id.0 + seed) % 7 };
         let raft = RaftNode::recover(
             raft::config(choice, id).into(),
             Image::default(),
@@ -395,7 +395,10 @@ fn run_raft_cluster(seed: u64) -> RaftRun {
     let mut rng = Rng::new(seed);
     // The future inputs and their nodes, sorted by time and then by `order`, which counts steps and effects.
     let mut scheduled: BTreeMap<(Time, u64), (NodeId, InputOf<RaftNode>)> = BTreeMap::new();
-    let mut turns: Vec<Turn> = Vec::new();
+    let creator = ids[usize::try_from(seed).unwrap_or(0) % ids.len()];
+    scheduled.insert((start, 0), (creator, Input::Submit { tag: Tag(0), command: Command::NewCluster }));
+
+    let mut turns = vec![Turn { after_us: 0, happening: Happening::Wipe }];
     let mut records: Vec<Record> = Vec::new();
     let mut now = start;
     let mut previous_turn_at = start;
@@ -423,7 +426,7 @@ fn run_raft_cluster(seed: u64) -> RaftRun {
         }
 
         order += 1;
-        if order % SUBMIT_EVERY == 0 {
+        if order % SUBMIT_EVERY == 0 && nodes[&id].0.waiting().is_none() {
             let id = ids[usize::try_from(rng.below(ids.len() as u64)).unwrap_or(0)];
             let payload = |length| Bytes::from(vec![b'p'; length]);
             let command = match rng.below(4) {
@@ -490,6 +493,7 @@ fn happening(input: &InputOf<RaftNode>) -> Happening {
             Command::Propose(payload) => Happening::Propose(vec![payload]),
             Command::ProposeAll(payloads) => Happening::Propose(payloads),
             Command::Read => Happening::Read,
+            Command::NewCluster => Happening::NewCluster,
             Command::CompactChunks { upto, chunks } => Happening::Compact(upto, chunks),
             other => unreachable!("the cluster never submits {other:?}"),
         },
