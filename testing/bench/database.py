@@ -30,12 +30,15 @@ class Node:
         listed = [f"{n}={address}" for n, address in enumerate(addresses[: max(3, number)], 1)]
         self.number = number
         self.directory = directory / str(number)
-        self.command = [str(program), "new" if number <= 3 else "join", str(self.directory), str(number), *listed]
+        self.program = program
+        self.arguments = [str(self.directory), str(number), *listed]
         self.earlier_peak_mib = 0.0
-        self.start()
+        self.start(is_new=number == 1)
 
-    def start(self) -> None:
-        self.process = subprocess.Popen(self.command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, bufsize=1)
+    def start(self, is_new: bool = False) -> None:
+        mode = "new" if is_new else "start" if self.number <= 3 else "join"
+        command = [str(self.program), mode, *self.arguments]
+        self.process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, bufsize=1)
         self.read()
 
     def stop(self) -> None:

@@ -41,13 +41,14 @@ class Node:
 
     def __init__(self, program: Path, directory: Path, number: int, addresses: list[str]) -> None:
         self.number = number
+        self.address = addresses[number - 1]
         self.program = program
         self.directory = directory / str(number)
         self.database = self.directory / "state.sqlite"
         self.log = directory / f"{number}.log"
-        self.arguments = [str(self.directory), str(number), addresses[number - 1], ",".join(addresses)]
+        self.arguments = [str(self.directory), str(number), self.address, ",".join(addresses)]
         self.earlier_peak_mb = 0.0
-        self.start("new")
+        self.start("new" if number == 1 else "start")
 
     def start(self, mode: str) -> None:
         command = [str(self.program), mode, *self.arguments]
@@ -81,6 +82,19 @@ class Node:
             if self.read() == "nothing is not set":
                 return
         raise RuntimeError(f"node {self.number} does not catch up: {self.log.read_text()}")
+
+    def change(self, line: str, voters: list[int]) -> None:
+        """Types a membership change until the leader accepts it, and waits for these voters, if any are given."""
+        deadline = time.monotonic() + TIMEOUT_SECONDS
+        expected = [f"[{', '.join(f'n{voter}' for voter in sorted(voters))}]"]
+        is_accepted = False
+        while not is_accepted or (voters and self.logged("the voters are ")[-1:] != expected):
+            if time.monotonic() > deadline:
+                raise RuntimeError(f"`{line}` does not complete: {self.log.read_text()}")
+            if not is_accepted:
+                self.send(line)
+                is_accepted = self.read().endswith(": ok")
+            time.sleep(0.01)
 
     def logged(self, prefix: str) -> list[str]:
         return [line.removeprefix(prefix) for line in self.log.read_text().splitlines() if line.startswith(prefix)]
@@ -160,12 +174,13 @@ def seconds_to_copy(source: Path, target: Path) -> float:
     return seconds
 
 
-def run_round(client: Client, follower: Node, loses_disk: bool) -> float:
+def run_round(client: Client, follower: Node, other: Node, loses_disk: bool) -> float:
     """Prints a row, and returns the time to catch up as a multiple of the time to copy."""
     follower.kill()
     client.load(MISSED_MB)
     if loses_disk:
         shutil.rmtree(follower.directory)
+        other.change(f"remove {follower.number}", voters=[client.node.number, other.number])
 
     # Another process may read the leader's file, although the copy is torn.
     source = client.node.database
@@ -178,6 +193,8 @@ def run_round(client: Client, follower: Node, loses_disk: bool) -> float:
     with client.steady_writes():
         began = time.monotonic()
         follower.start("start")
+        if loses_disk:
+            other.change(f"add {follower.number} {follower.address}", voters=[])
         follower.catch_up()
         seconds = time.monotonic() - began
 
@@ -212,7 +229,8 @@ def measure(nodes: list[Node], megabytes: int, rounds: int) -> list[str]:
     for number in range(rounds):
         for follower in followers:
             follower.catch_up()
-        ratios.append(run_round(client, followers[number // 2 % 2], loses_disk=number % 2 == 1))
+        place = number // 2 % 2
+        ratios.append(run_round(client, followers[place], followers[1 - place], loses_disk=number % 2 == 1))
 
     for node in nodes:
         node.catch_up()

@@ -11,9 +11,11 @@ scratch=$(mktemp -d)
 trap 'wait; rm -rf "$scratch"' EXIT
 pids=()
 for id in 1 2 3; do
+  mode=start
+  [ $id != 1 ] || mode=new
   # A node stops when its input ends.
   sleep $((warm_up + seconds + 2)) |
-    "$program" new "$scratch/$id" $id 1000 1=127.0.0.1:9201 2=127.0.0.1:9202 3=127.0.0.1:9203 >/dev/null &
+    "$program" $mode "$scratch/$id" $id 1000 1=127.0.0.1:9201 2=127.0.0.1:9202 3=127.0.0.1:9203 >/dev/null &
   pids+=($!)
 done
 

@@ -16,10 +16,17 @@ const WRITE_BYTE: Duration = Duration::from_nanos(5);
 /// The simulated time after which clients give up if none of them gets a reply.
 const REPLY_TIMEOUT: Duration = Duration::from_secs(60);
 
+/// The tag of a write is its key, which is lower.
+pub(crate) const NEW_CLUSTER: Tag = Tag(u64::MAX);
+
 /// A state machine that the cluster can run.
 pub(crate) trait Subject: Durable<Message: Serialize, Record: Serialize> {
     fn start(id: NodeId, nodes: &[NodeId], shards: u32) -> Self;
     fn new_cluster() -> Self::Command;
+    /// The command that creates the cluster, if it needs one.
+    fn new_cluster() -> Option<Self::Command> {
+        None
+    }
     fn write(key: u64, value: Bytes) -> Self::Command;
     /// Whether this event ends a write. Panics if one has failed, or has a wrong reply.
     fn is_written(event: Self::Event) -> bool;
@@ -75,6 +82,9 @@ impl<M: Subject> Cluster<M> {
             ready_clients: Vec::new(),
         };
         cluster.schedule(Time::ZERO, ids[0], Input::Submit { tag: Tag(u64::MAX), command: M::new_cluster() });
+        if let Some(command) = M::new_cluster() {
+            cluster.schedule(Time::ZERO, ids[0], Input::Submit { tag: NEW_CLUSTER, command });
+        }
         cluster.idle(10);
         cluster
     }

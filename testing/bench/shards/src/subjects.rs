@@ -8,7 +8,7 @@ use quorate_shards::{
     machine::{Command, Config, Event, Image, Node},
 };
 
-use crate::cluster::Subject;
+use crate::cluster::{NEW_CLUSTER, Subject};
 
 /// Keeps nothing, so that only the overhead is measured.
 #[derive(Clone, Default)]
@@ -50,11 +50,18 @@ impl Subject for Node {
         Command::new_cluster()
     }
 
+    fn new_cluster() -> Option<Command> {
+        Some(Command::new_cluster())
+    }
+
     fn write(key: u64, value: Bytes) -> Command {
         Command::write::<Sink>(key, value)
     }
 
     fn is_written(event: Event) -> bool {
+        if matches!(event, Event::Done { tag: NEW_CLUSTER, result: Ok(_) }) {
+            return false;
+        }
         if matches!(&event, Event::Done { result: Ok(replies), .. } if replies.is_empty()) {
             return false; // the new cluster
         }
@@ -79,6 +86,10 @@ impl Subject for Single {
 
     fn new_cluster() -> Self::Command {
         replica::Command::NewCluster
+    }
+
+    fn new_cluster() -> Option<Self::Command> {
+        Some(replica::Command::NewCluster)
     }
 
     fn write(key: u64, value: Bytes) -> Self::Command {

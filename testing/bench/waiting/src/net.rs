@@ -104,6 +104,13 @@ impl<M: Machine> Net<M> {
         net
     }
 
+    /// Submits the command that creates a cluster of the nodes, and lets them settle again.
+    pub(crate) fn created_by(mut self, new_cluster: M::Command) -> Self {
+        self.request(0, new_cluster);
+        self.run(ms(3_000));
+        self
+    }
+
     pub(crate) fn submit(&mut self, node: usize, command: M::Command) {
         self.schedule(Duration::ZERO, node, Input::Submit { tag: Tag(self.serial), command });
     }

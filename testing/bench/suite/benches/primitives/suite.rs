@@ -60,12 +60,20 @@ impl Group<'_> {
     }
 }
 
-/// Three nodes after five seconds, which is enough to elect a leader.
+/// Three nodes after five seconds.
 fn cluster<M: Durable>(config: impl Fn(NodeId) -> M::Config) -> Lab<M> {
     let mut lab = Lab::new();
     for id in NODES {
         assert!(lab.start(id, config(id)).is_ok(), "the configuration is invalid");
     }
+    lab.run(SECOND * 5);
+    lab
+}
+
+/// A replicated log five seconds after its creation, which is enough to elect a leader.
+fn new_log<M: Durable>(config: impl Fn(NodeId) -> M::Config, new_cluster: M::Command) -> Lab<M> {
+    let mut lab = cluster(config);
+    lab.submit(NODES[0], new_cluster);
     lab.run(SECOND * 5);
     lab
 }

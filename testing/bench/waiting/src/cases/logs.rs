@@ -166,6 +166,7 @@ fn start_raft(voters: u64, has_leases: bool) -> Net<RaftNode> {
         builder.start(quorate_raft::Image::default(), seed(id), Time::ZERO).expect("a new node")
     };
     Net::new(voters, start, |_, _, event| usize::from(event.tag().is_some()))
+        .created_by(raft::Command::NewCluster)
 }
 
 fn start_paxos(voters: u64) -> Net<paxos::Log> {
@@ -175,6 +176,7 @@ fn start_paxos(voters: u64) -> Net<paxos::Log> {
         paxos::Log::recover(config, paxos::Image::default(), seed(id), Time::ZERO).expect("a new node")
     };
     Net::new(voters, start, |_, _, event| usize::from(event.tag().is_some()))
+        .created_by(paxos::Command::NewCluster)
 }
 
 fn start_replica(voters: u64) -> Net<Replica<Sum, Query>> {
@@ -185,6 +187,7 @@ fn start_replica(voters: u64) -> Net<Replica<Sum, Query>> {
             .expect("a new node")
     };
     Net::new(voters, start, |_, _, event| usize::from(event.tag().is_some()))
+        .created_by(replica::Command::NewCluster)
 }
 
 /// The state of a replica.

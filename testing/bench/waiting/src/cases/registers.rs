@@ -25,7 +25,8 @@ pub(super) fn cases() -> Vec<Case> {
 
 fn case(name: &str, commands: fn(usize) -> Command) -> Case {
     Case::new(format!("registers {name}: no quorum"), move |meter| {
-        let mut net = Net::new(3, start, |_, _, event| usize::from(event.tag().is_some()));
+        let net = Net::new(3, start, |_, _, event| usize::from(event.tag().is_some()));
+        let mut net = net.created_by(Command::NewCluster);
         net.hosts[1].is_down = true;
         net.hosts[2].is_down = true;
 

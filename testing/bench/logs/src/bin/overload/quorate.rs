@@ -23,6 +23,10 @@ impl Entrant for RaftNode {
         lab.start(id, config.into()).expect("the configuration is valid");
     }
 
+    fn new_cluster() -> Option<raft::Command> {
+        Some(raft::Command::NewCluster)
+    }
+
     fn propose(payload: Bytes) -> raft::Command {
         raft::Command::Propose(payload)
     }
@@ -49,6 +53,10 @@ impl Entrant for Log {
         let mut config = paxos::Config::new(id, voters());
         config.log_bytes_max = LOG_BYTES_MAX;
         lab.start(id, config).expect("the configuration is valid");
+    }
+
+    fn new_cluster() -> Option<paxos::Command> {
+        Some(paxos::Command::NewCluster)
     }
 
     fn propose(payload: Bytes) -> paxos::Command {

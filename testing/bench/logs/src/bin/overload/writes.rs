@@ -14,6 +14,11 @@ pub(crate) trait Entrant: Durable<Message: Clone + Serialize> {
 
     fn start(lab: &mut Lab<Self>, id: NodeId, settings: Self::Settings);
 
+    /// The command that creates the cluster, if the entrant needs one.
+    fn new_cluster() -> Option<Self::Command> {
+        None
+    }
+
     fn propose(payload: Bytes) -> Self::Command;
 
     /// The writes that this event delivers, with their indices.
@@ -27,6 +32,8 @@ pub(crate) trait Entrant: Durable<Message: Clone + Serialize> {
 /// A write succeeds when the node to which it was submitted applies it. It is never submitted again.
 pub(crate) struct Writes<E: Entrant> {
     pub(crate) settings: E::Settings,
+    /// Only the first start of the first node submits it.
+    new_cluster: Option<E::Command>,
     ledger: Ledger,
     /// The node and the tag of each outstanding write, by its number.
     outstanding: BTreeMap<u64, (NodeId, Tag)>,
@@ -37,6 +44,7 @@ impl<E: Entrant> Default for Writes<E> {
     fn default() -> Self {
         Self {
             settings: E::Settings::default(),
+            new_cluster: E::new_cluster(),
             ledger: Ledger::default(),
             outstanding: BTreeMap::new(),
             entrant: PhantomData,
@@ -49,6 +57,9 @@ impl<E: Entrant> Workload for Writes<E> {
 
     fn start(&mut self, lab: &mut Lab<E>, id: NodeId) {
         E::start(lab, id, self.settings);
+        if let Some(command) = self.new_cluster.take() {
+            lab.submit(id, command);
+        }
     }
 
     fn write(&mut self, lab: &mut Lab<E>, id: NodeId, nth: usize, payload: Bytes) -> Option<Tag> {

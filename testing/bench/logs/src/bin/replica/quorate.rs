@@ -72,6 +72,12 @@ pub(crate) async fn start(command_bytes: u32) -> Result<impl Leader, Problem> {
             }
         });
     }
+    // The nodes repeat their first messages every second heartbeat, until all have joined the new cluster.
+    for _ in 0..4 {
+        for id in IDS {
+            network.advance(id, HEARTBEAT).await?;
+        }
+    }
     while network.advance(IDS[0], ELECTION_TIMEOUT).await? != Role::Leader {}
     // For `outcome_timeout` after an election, a leader notifies its followers of each commit immediately.
     for _ in 0..40 {
@@ -137,7 +143,11 @@ impl Driver {
         let config = Config { snapshot_log_bytes_min, ..Config::new(raft) };
         let node =
             Node::recover((config, Counter(0)), Image::default(), Seed::from_parts(id.0 + 1, 0), Time::ZERO)?;
-        Ok(Self { id, node: Stepper::new(node), network, clients: VecDeque::new() })
+        let mut node = Stepper::new(node);
+        if id == IDS[0] {
+            node.submit(Time::ZERO, Command::NewCluster);
+        }
+        Ok(Self { id, node, network, clients: VecDeque::new() })
     }
 
     async fn run(mut self, mut inbox: mpsc::UnboundedReceiver<Request>) -> Result<(), Problem> {
@@ -213,7 +223,7 @@ impl Driver {
                 Effect::Emit(Event::Role { role: Role::Leader, .. }) if self.id != IDS[0] => {
                     return Err("it has become the leader".into());
                 }
-                Effect::Emit(Event::Role { .. } | Event::Members { .. }) => {}
+                Effect::Emit(Event::Role { .. } | Event::Members { .. } | Event::Done { .. }) => {}
                 Effect::Emit(event) => return Err(format!("unexpected event {event:?}").into()),
             }
         }

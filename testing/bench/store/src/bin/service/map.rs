@@ -17,7 +17,7 @@ struct Map {
 }
 
 pub(crate) fn run(options: &NodeOptions) -> Result<(), Problem> {
-    service::run(Node::start(service::config(options)?, Map::default())?)
+    service::run(options, Node::start(service::config(options)?, Map::default())?)
 }
 
 impl Store for Map {

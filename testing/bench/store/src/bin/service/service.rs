@@ -3,7 +3,7 @@
 use core::time::Duration;
 use std::sync::Arc;
 
-use quorate_service::{Config, Node, Replicated, Role};
+use quorate_service::{Config, Error, Node, Refusal, Replicated, Role};
 use tokio::runtime::{Builder, Runtime};
 
 use crate::{
@@ -34,8 +34,17 @@ pub(crate) fn config(options: &NodeOptions) -> Result<Config, Problem> {
     Ok(config)
 }
 
-pub(crate) fn run<S: Store>(node: Node<S>) -> Result<(), Problem> {
-    serve(Service { node, runtime: Builder::new_current_thread().enable_time().build()? })
+pub(crate) fn run<S: Store>(options: &NodeOptions, node: Node<S>) -> Result<(), Problem> {
+    let runtime = Builder::new_current_thread().enable_time().build()?;
+
+    // The benchmark has created all nodes in a temporary directory. It may restart this one.
+    if options.id == 1 {
+        match runtime.block_on(node.new_cluster()) {
+            Ok(()) | Err(Error::Refused(Refusal::ClusterExists)) => {}
+            Err(error) => return Err(error.into()),
+        }
+    }
+    serve(Service { node, runtime })
 }
 
 impl<S: Store> Server for Service<S> {

@@ -5,7 +5,7 @@ use quorate_paxos::{
     log::{Command, Config, Event, Log, Role},
 };
 
-use super::{Group, NODES, OPERATIONS, PAYLOAD, cluster, drive};
+use super::{Group, NODES, OPERATIONS, PAYLOAD, drive, new_log};
 
 pub(super) fn measure(group: &mut Group<'_>) {
     for clients in [1, 64] {
@@ -41,7 +41,8 @@ fn propose(lab: &mut Lab<Log>, leader: NodeId, clients: usize) {
 
 /// A cluster after its election, and its leader.
 fn elected() -> (Lab<Log>, NodeId) {
-    let mut lab = cluster(|id| Config::new(id, Voters::majority(NODES).expect("three voters")));
+    let config = |id| Config::new(id, Voters::majority(NODES).expect("three voters"));
+    let mut lab = new_log(config, Command::NewCluster);
     let is_leader = |(_, event): &(_, Event)| matches!(event, Event::Role { role: Role::Leader, .. });
     let (leader, _) = lab.take_events().into_iter().rfind(is_leader).expect("a leader was elected");
     (lab, leader)

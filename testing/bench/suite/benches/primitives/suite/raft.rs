@@ -5,7 +5,7 @@ use quorate_raft::{
     node::{Builder, Command, Event, RaftNode},
 };
 
-use super::{Group, NODES, OPERATIONS, PAYLOAD, cluster, drive};
+use super::{Group, NODES, OPERATIONS, PAYLOAD, drive, new_log};
 
 pub(super) fn measure(group: &mut Group<'_>) {
     for clients in [1, 64] {
@@ -41,8 +41,8 @@ fn propose(lab: &mut Lab<RaftNode>, leader: NodeId, clients: usize) {
 
 /// A cluster after its election, and its leader.
 fn elected() -> (Lab<RaftNode>, NodeId) {
-    let mut lab =
-        cluster(|id| Builder::new(id, NODES.map(|id| (id, id.to_string()))).expect("three members"));
+    let builder = |id| Builder::new(id, NODES.map(|id| (id, id.to_string()))).expect("three members");
+    let mut lab = new_log(builder, Command::NewCluster);
     let is_leader = |(_, event): &(_, Event)| matches!(event, Event::Role { role: Role::Leader, .. });
     let (leader, _) = lab.take_events().into_iter().rfind(is_leader).expect("a leader was elected");
     (lab, leader)
