@@ -67,7 +67,7 @@ fn transfer(computers: u64, lost_after: Duration) -> Ending {
     world.ending()
 }
 
-type Shared = InputOf<Outside<Commit>>;
+type Shared = InputOf<OnLeader<Commit>>;
 
 enum Node {
     /// Runs the coordinator while it leads.
@@ -137,7 +137,11 @@ impl World {
             nodes.insert(id, Node::bank(id, &members));
         }
 
-        Self { now: Time::ZERO, nodes, inputs: BTreeMap::new(), number: 0, outcomes: BTreeMap::new() }
+        // This program has just created all nodes, so it knows that the cluster is new.
+        let mut world =
+            Self { now: Time::ZERO, nodes, inputs: BTreeMap::new(), number: 0, outcomes: BTreeMap::new() };
+        world.later(members[0], Input::Submit { tag: Tag(0), command: on_leader::Command::NewCluster });
+        world
     }
 
     /// What happens next: an input arrives, or a node has reached its deadline.
@@ -171,7 +175,7 @@ impl World {
                 events.iter().any(|event| matches!(event, on_leader::Event::Machine(Event::Recovered { .. })))
             }
             Some(Node::Bank(node, out)) => {
-                node.step(self.now, input, out);
+                node.step(self.now, for_a_bank(input), out);
                 let effects = out.drain().collect();
                 for event in self.perform::<Outside<Commit>>(id, effects) {
                     self.on_event(id, &event);
@@ -217,7 +221,10 @@ impl World {
     }
 
     fn submit(&mut self, id: NodeId, command: Command) {
-        self.later(id, Input::Submit { tag: Tag(self.number), command });
+        self.later(
+            id,
+            Input::Submit { tag: Tag(self.number), command: on_leader::Command::Machine(command) },
+        );
     }
 
     fn later(&mut self, id: NodeId, input: Shared) {
@@ -239,6 +246,29 @@ impl World {
     }
 }
 
+<<<<<<< HEAD
+=======
+/// A bank takes the commands of two-phase commit without their wrapper.
+fn for_a_bank(input: Shared) -> InputOf<Outside<Commit>> {
+    match input {
+        Input::Submit { tag, command: on_leader::Command::Machine(command) } => {
+            Input::Submit { tag, command }
+        }
+        Input::Submit { .. } => unreachable!("a bank is no member of the group"),
+        Input::Receive { from, message } => Input::Receive { from, message },
+        Input::Persisted(ticket) => Input::Persisted(ticket),
+        Input::Wake => Input::Wake,
+    }
+}
+
+fn tag_of(event: &Event) -> Option<Tag> {
+    match event {
+        Event::Decided { tag, .. } | Event::Noted { tag } | Event::Refused { tag, .. } => Some(*tag),
+        Event::Recovered { .. } | Event::Prepare { .. } | Event::Finish { .. } => None,
+    }
+}
+
+>>>>>>> 838521cc (Let the examples create a cluster and replace a disk only on request)
 #[test]
 fn a_lost_computer_blocks_nobody_if_the_coordinator_runs_on_a_leader() {
     use std::collections::BTreeSet;

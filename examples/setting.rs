@@ -4,11 +4,14 @@
 //! cargo run --example setting -- 1    # and 2, and 3
 //! ```
 //!
-//! Type a value to set it, `-` to delete it, or press Enter to read it. Two of the three processes are a
-//! quorum. Each write is a compare-and-set against the version that this process last saw.
+//! Type `/new` into one of them, once, to create the cluster. Then type a value to set it, `-` to delete it, or press
+//! Enter to read it. Two of the three processes are a quorum. Each write is a compare-and-set against the version that
+//! this process last saw.
+//!
+//! A process without its directory waits, and says why. Registers have fixed voters, so one that has lost it stays out.
 //!
 //! `quorate-host` is the driver. The peers are on loopback, and are not authenticated.
-#![allow(clippy::print_stdout, reason = "it answers on the terminal")]
+#![allow(clippy::print_stdout, clippy::print_stderr, reason = "it answers on the terminal")]
 
 use std::{
     env,
@@ -19,23 +22,44 @@ use std::{
 };
 
 use quorate_host::{
-    Application, Bytes, Commands, Config, Host, Identity, Limits, Listener, NodeId, Postcard, Tag, Time,
+    Application, Bytes, Commands, Config, Host, Identity, Limits, Listener, NodeId, OutboxOf, Postcard, Tag,
+    Time,
 };
 use quorate_paxos::{
     Voters,
-    registers::{self, Command, Event, Registers},
+    registers::{self, Command, Event, Registers, Waiting},
 };
 use tokio::sync::mpsc;
 
-/// Passes the outcomes of commands to `answer`.
-struct Outcomes(mpsc::UnboundedSender<Event>);
+/// Passes the outcomes of commands to `answer`, and logs what the process waits for.
+struct Outcomes {
+    sender: mpsc::UnboundedSender<Event>,
+    waiting: Option<Waiting>,
+}
 
 impl Application for Outcomes {
     type Machine = Registers;
     type Codec = Postcard;
 
     fn on_event(&mut self, _: Time, event: Event, _: &mut Commands<Command>) {
-        let _ = self.0.send(event);
+        let _ = self.sender.send(event);
+    }
+
+    fn on_turn(
+        &mut self,
+        _: Time,
+        registers: &mut Registers,
+        _: &mut OutboxOf<Registers>,
+        _: &mut Commands<Command>,
+    ) {
+        let waiting = registers.waiting();
+        match waiting {
+            _ if waiting == self.waiting => {}
+            Some(reason @ Waiting::NewCluster) => eprintln!("{reason}. Typing /new submits NewCluster."),
+            Some(reason) => eprintln!("{reason}"),
+            None => {}
+        }
+        self.waiting = waiting;
     }
 }
 
@@ -62,7 +86,7 @@ async fn run(node: NodeId) -> Result<(), Box<dyn Error>> {
     let listener = Listener::bind(addresses[usize::try_from(node.0)? - 1])?;
     let registers = registers::Config::new(node, Voters::majority(nodes)?);
     let (sender, mut outcomes) = mpsc::unbounded_channel();
-    let host = Host::open(config, listener, registers, Outcomes(sender))?;
+    let host = Host::open(config, listener, registers, Outcomes { sender, waiting: None })?;
     let handle = host.handle();
     let running = tokio::spawn(host.run());
 
@@ -82,6 +106,7 @@ async fn run(node: NodeId) -> Result<(), Box<dyn Error>> {
         let key = Bytes::from_static(b"setting");
         let command = match line.trim() {
             "" => Command::Read { key },
+            "/new" => Command::NewCluster,
             "-" => Command::Swap { key, version: seen, value: None },
             value => Command::Swap { key, version: seen, value: Some(value.to_owned().into()) },
         };
@@ -124,6 +149,10 @@ fn answer(outcome: Event, seen: u64) -> u64 {
         }
         Event::Refused { refusal, .. } => {
             println!("Nothing has changed: {refusal}.");
+            seen
+        }
+        Event::Done { .. } => {
+            println!("The cluster starts as soon as all three processes run.");
             seen
         }
         _ => seen,

@@ -1,4 +1,5 @@
-//! The cluster id, which keeps the nodes of different bootstraps apart.
+//! The cluster's name, which keeps the gossip of different bootstraps apart. Raft has a cluster id of its own, but
+//! gossip has none.
 
 use std::fmt::{self, Display};
 
@@ -9,13 +10,13 @@ use serde::{Deserialize, Serialize};
 pub(crate) const PROTOCOL: [u8; 11] = *b"discovery 1";
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub(crate) struct ClusterId {
+pub(crate) struct ClusterName {
     /// The node that has bootstrapped the cluster.
     pub(crate) first_node: NodeId,
     pub(crate) random: u64,
 }
 
-impl ClusterId {
+impl ClusterName {
     pub(crate) fn parse(text: &str) -> Option<Self> {
         let (first_node, random) = text.strip_prefix("discovery-")?.split_once('-')?;
         Some(Self { first_node: first_node.parse().ok()?, random: u64::from_str_radix(random, 16).ok()? })
@@ -31,7 +32,7 @@ impl ClusterId {
 }
 
 /// The data directory stores this form.
-impl Display for ClusterId {
+impl Display for ClusterName {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "discovery-{}-{:016x}", self.first_node, self.random)
     }

@@ -4,11 +4,12 @@ use std::{io, io::BufRead as _, io::Read as _, io::Write as _, sync::Arc, sync::
 
 use quorate_journal::{Inbox, Tag};
 use quorate_machine::Either::Second;
-use quorate_raft::node::{Command, Event, RaftNode};
+use quorate_raft::node::{Change, Command, Event, RaftNode};
 
-use super::{Result, map::Map, map::Operation, recipe::Node};
+use super::{Result, log::explain, map::Map, map::Operation, recipe::Node};
 
-pub(super) const COMMANDS: &str = "the commands are put KEY VALUE, get KEY, members, leave and remove ID";
+pub(super) const COMMANDS: &str =
+    "the commands are put KEY VALUE, get KEY, members, leave, remove ID and replace ID";
 /// One command runs at a time, so one tag is enough. The event loop's own tags begin at 1.
 pub(super) const TAG: Tag = Tag(0);
 const LINE_BYTES_MAX: usize = 4096;
@@ -57,6 +58,11 @@ impl Console {
                 }
                 Operation::Remove { id }
             }
+            ["replace", id] => {
+                // The leader then adds the node again, as it adds any node that gossip reports.
+                self.call(Command::ChangeMembership(vec![Change::Remove { id: id.parse()? }]))?;
+                return Ok("ok".into());
+            }
             _ => return Err(COMMANDS.into()),
         };
         self.call(operation.propose()?)?;
@@ -80,8 +86,11 @@ impl Console {
 }
 
 fn describe(raft: &RaftNode) -> String {
+    if let Some(waiting) = raft.waiting() {
+        return explain(waiting);
+    }
+
     let state = match raft.leader() {
-        _ if raft.is_rejoining() => return "this node is waiting to be added, or catching up".into(),
         None => "no leader".into(),
         Some(leader) if raft.are_members_settled() => format!("leader {leader}"),
         Some(leader) => format!("changing to {:?}, leader {leader}", raft.members().target()),

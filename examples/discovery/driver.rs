@@ -8,8 +8,9 @@ use quorate_journal::{Bytes, NodeId, Output, Runner, Tag};
 use quorate_machine::Either::{First, Second};
 use quorate_raft::node as raft;
 
+use super::log::{REPLACE, explain, warn};
 use super::recipe::{self, Command, Discovery, Event, Node};
-use super::{Result, console, log::warn, map::Map, tcp::Tcp, udp::Udp};
+use super::{Result, console, map::Map, tcp::Tcp, udp::Udp};
 
 const TICK: Duration = Duration::from_millis(250);
 
@@ -66,6 +67,11 @@ impl Driver {
             First(gossip::Event::Replaced { by }) => return Err(format!("{by:?} has the same id").into()),
             First(event) => self.routes.extend(event.route()),
             Second(event) if event.tag() == Some(console::TAG) => self.replies.send(event)?,
+            Second(raft::Event::Removed) => {
+                warn(
+                    "this directory is no member now. If the node was replaced, start it from its new directory",
+                );
+            }
             Second(event) => {
                 let response = self.map.lock().expect("no panic").observe(&event)?;
                 if let Some(command) = response {
@@ -85,14 +91,21 @@ impl Driver {
         self.tcp.queues.retain(|(id, known), _| address(&mut self.runner, *id) == Some(*known));
         self.runner.visit(|node, now| {
             self.routes.retain(|id, _| node.first().member(*id).is_some());
-            if removed.contains(&self.id) && node.second().members().voters().contains(self.id) {
+            if let Some(waiting) = node.second().waiting() {
+                warn(&explain(waiting));
+            } else if removed.contains(&self.id) && node.second().members().voters().contains(self.id) {
                 warn("this node is leaving, but is still a voter. Keep it running until it exits");
-            } else if removed.contains(&self.id) || node.second().is_rejoining() {
+            } else if removed.contains(&self.id) {
                 warn("waiting for a leader. If this lasts, check the voters, the seeds and the UDP port");
             }
+
             let recent = node.second().last_ignored().filter(|ignored| now.since(ignored.at) < 4 * TICK);
-            if let Some(ignored) = recent.filter(|ignored| ignored.reason.needs_operator()) {
-                warn(&ignored.to_string());
+            match recent {
+                Some(ignored) if ignored.reason == raft::IgnoreReason::FromOtherWal => {
+                    warn(&format!("{ignored}. {REPLACE}"));
+                }
+                Some(ignored) if ignored.reason.needs_operator() => warn(&ignored.to_string()),
+                _ => {}
             }
         });
     }

@@ -2,6 +2,14 @@
 
 use std::{io, io::Write as _, sync::Mutex, time::Duration, time::Instant};
 
+use quorate_raft::Waiting;
+
+/// Raft's advice is to remove a node and add it again, but `remove` is permanent here.
+pub(super) const REPLACE: &str = "`replace ID` on a member does both";
+const ADDITION: &str =
+    "The leader adds a new node by itself. If this lasts, check the voters, the seeds and the UDP port";
+const BOOTSTRAP: &str = "To repeat a bootstrap that was interrupted, use an empty directory";
+
 const REPEAT_INTERVAL: Duration = Duration::from_secs(30);
 const RECENT_MAX: usize = 100;
 static RECENT: Mutex<Vec<(String, Instant)>> = Mutex::new(Vec::new());
@@ -13,5 +21,15 @@ pub(super) fn warn(message: &str) {
     if recent.len() < RECENT_MAX && recent.iter().all(|(printed, _)| printed != message) {
         let _ = writeln!(io::stderr(), "{message}"); // `eprintln!` would panic on a full disk
         recent.push((message.to_owned(), Instant::now()));
+    }
+}
+
+/// Raft's text, and what it means in this program.
+pub(super) fn explain(waiting: Waiting) -> String {
+    match waiting {
+        Waiting::NewCluster => format!("{waiting}. {BOOTSTRAP}"),
+        Waiting::Addition => format!("{waiting}. {ADDITION}"),
+        Waiting::Replacement => format!("{waiting}. {REPLACE}"),
+        _ => waiting.to_string(),
     }
 }

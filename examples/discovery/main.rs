@@ -1,9 +1,8 @@
 //! A replicated map on Raft, whose members are found by gossip. `machine/docs/combining.md` has commands to
 //! try, a map of the files, and the reasons for their rules.
 //!
-//! Peers are not authenticated, so this is for a trusted network. Two rules of the checklist in
-//! `machine/docs/driving.md` need the operator. Rule 7: before a node returns with an empty directory, its old
-//! process must have exited, and no other node may be paused. Rule 11: snapshots of the map must be quick.
+//! Peers are not authenticated, so this is for a trusted network. One rule of the checklist in
+//! `machine/docs/driving.md` is up to you: snapshots of the map must be quick.
 #![allow(clippy::print_stdout, clippy::print_stderr, reason = "it responds on the terminal")]
 #![allow(clippy::wildcard_enum_match_arm, reason = "the other events are for information")]
 #![allow(clippy::disallowed_methods, clippy::disallowed_types, reason = "a driver has a clock and threads")]

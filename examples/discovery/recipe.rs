@@ -86,8 +86,13 @@ impl Discovery {
         }
 
         for (id, address) in &self.alive {
-            // The node is new, or has a new address.
-            if !removed.contains(id) && members.addresses().get(id) != Some(address) {
+            // An addition would cancel the removal of a node that is being replaced.
+            if removed.contains(id) || (members.voters().contains(*id) && !target.contains(id)) {
+                continue;
+            }
+
+            // The node is new, or has a new address. A member keeps its WAL either way.
+            if members.addresses().get(id) != Some(address) {
                 return Some(Change::AddVoter { id: *id, address: address.clone() });
             }
         }

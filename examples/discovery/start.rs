@@ -1,14 +1,14 @@
-//! Starts a node: finds its cluster id, and opens its sockets and its directory, and spawns its threads.
+//! Starts a node: finds the name of its cluster, opens its sockets and its directory, and spawns its threads.
 
 use std::net::{SocketAddr, TcpListener, UdpSocket};
 use std::{collections::BTreeSet, sync::Arc, sync::mpsc, thread, time::Duration};
 
 use quorate_gossip::{self as gossip, Gossip};
 use quorate_journal::{Durable, Folder, Identity, Limits, Runner};
-use quorate_machine::{Either::First, Seed, Time};
-use quorate_raft::node::Builder;
+use quorate_machine::{Either::First, Either::Second, Seed, Time};
+use quorate_raft::node::{Builder, Command};
 
-use super::{Options, Result, cluster::ClusterId, console::Console, driver::Driver};
+use super::{Options, Result, cluster::ClusterName, console::Console, driver::Driver};
 use super::{log::warn, recipe::Discovery, tcp, udp::Udp};
 
 const ELECTION_TIMEOUT: Duration = Duration::from_secs(1);
@@ -28,17 +28,14 @@ pub(super) fn run(options: &Options) -> Result<()> {
     let listener = TcpListener::bind(address).map_err(cannot_listen)?;
     let socket = UdpSocket::bind(address).map_err(cannot_listen)?;
 
-    // This stores the cluster id, before the WAL has any record.
+    // This stores the name, before the WAL has any record.
     let identity = Identity { cluster: cluster.to_string(), node: id };
     let folder = Folder::open(directory, identity).map_err(|error| explain(error.into()))?;
 
-    let mut raft = Builder::new(id, [(cluster.first_node, "")])?
+    let raft = Builder::new(id, [(cluster.first_node, "")])?
         .election_timeout(ELECTION_TIMEOUT)
         .max_message_bytes(tcp::FRAME_BYTES_MAX)
         .configure(|config| config.log_bytes_max = LOG_BYTES_MAX);
-    if !bootstrap {
-        raft = raft.rejoin(getrandom::u64()?);
-    }
     let runner = Runner::open(folder, (gossip, raft), Limits::default())?;
 
     let udp = Udp { cluster, socket: socket.try_clone()? };
@@ -57,19 +54,22 @@ pub(super) fn run(options: &Options) -> Result<()> {
 
     let discovery = Discovery::new(id, address.to_string().into());
     let mut driver = Driver { id, runner, udp, routes: [].into(), tcp, discovery, map, replies, last_tag: 0 };
+    if bootstrap {
+        driver.submit(Second(Command::NewCluster));
+    }
     for seed in &options.seeds {
         driver.submit(First(gossip::Command::Join(vec![seed.to_string().into()])));
     }
     driver.run()
 }
 
-/// Takes the id from the directory, draws a new one, or waits until the seeds report theirs.
-fn find_cluster(options: &Options) -> Result<ClusterId> {
+/// Takes the name from the directory, draws a new one, or waits until the seeds report theirs.
+fn find_cluster(options: &Options) -> Result<ClusterName> {
     if let Some(Identity { cluster, .. }) = Folder::owner(&options.directory)? {
         if options.bootstrap {
             return Err(format!("the directory already belongs to the cluster {cluster:?}").into());
         }
-        return Ok(ClusterId::parse(&cluster).ok_or("the directory belongs to another program")?);
+        return Ok(ClusterName::parse(&cluster).ok_or("the directory belongs to another program")?);
     }
 
     let seeds: Vec<_> = options.seeds.iter().copied().filter(|seed| *seed != options.address).collect();
@@ -77,7 +77,7 @@ fn find_cluster(options: &Options) -> Result<ClusterId> {
         if let Some(cluster) = clusters_of(&seeds).first() {
             return Err(format!("a seed already runs the cluster {cluster}").into());
         }
-        return Ok(ClusterId { first_node: options.id, random: getrandom::u64()? });
+        return Ok(ClusterName { first_node: options.id, random: getrandom::u64()? });
     }
     if seeds.is_empty() {
         return Err("a new directory needs --seeds with another node's address, or --bootstrap".into());
@@ -93,7 +93,7 @@ fn find_cluster(options: &Options) -> Result<ClusterId> {
     }
 }
 
-fn clusters_of(seeds: &[SocketAddr]) -> BTreeSet<ClusterId> {
+fn clusters_of(seeds: &[SocketAddr]) -> BTreeSet<ClusterName> {
     let responses = seeds.iter().filter_map(|seed| tcp::connect(*seed).ok());
     responses.map(|(_, greeting)| greeting.cluster).collect()
 }

@@ -2,15 +2,15 @@
 //! messages. They may be lost, because Raft retransmits.
 
 use std::net::{SocketAddr, TcpListener, TcpStream};
-use std::sync::{Arc, Mutex, mpsc, mpsc::Receiver, mpsc::SyncSender};
-use std::{collections::BTreeMap, collections::BTreeSet, io::Read, io::Write, thread, time::Duration};
+use std::sync::{Arc, mpsc, mpsc::Receiver, mpsc::SyncSender};
+use std::{collections::BTreeMap, io::Read, io::Write, thread, time::Duration};
 
 use quorate_journal::{Inbox, NodeId};
 use quorate_machine::Either::Second;
 use quorate_raft::node::Message;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
-use super::{Result, cluster::ClusterId, cluster::PROTOCOL, log::warn, recipe::Node};
+use super::{Result, cluster::ClusterName, cluster::PROTOCOL, log::warn, recipe::Node};
 
 /// The limit of Raft's messages. Much larger ones would need `Inbox::receive_partial`.
 pub(super) const FRAME_BYTES_MAX: usize = 64 << 10;
@@ -20,11 +20,9 @@ const CONNECTIONS_MAX: usize = 256;
 const STALL_TIMEOUT: Duration = Duration::from_secs(5);
 const RETRY_INTERVAL: Duration = Duration::from_millis(100);
 
-type Peers = Mutex<BTreeSet<NodeId>>;
-
 #[derive(Clone, Copy, Serialize, Deserialize)]
 pub(super) struct Greeting {
-    pub(super) cluster: ClusterId,
+    pub(super) cluster: ClusterName,
     pub(super) id: NodeId,
 }
 
@@ -56,8 +54,6 @@ fn keep_sending(own: Greeting, to: NodeId, address: SocketAddr, messages: &Recei
             return Err(format!("{} has that address", peer.id).into());
         }
 
-        // Otherwise TCP would retransmit after this process has exited.
-        socket2::SockRef::from(&stream).set_linger(Some(Duration::ZERO))?;
         write_frame(&mut stream, &first)?;
         while let Ok(message) = messages.recv_timeout(STALL_TIMEOUT / 2) {
             write_frame(&mut stream, &message)?;
@@ -82,13 +78,16 @@ pub(super) fn connect(address: SocketAddr) -> Result<(TcpStream, Greeting)> {
 }
 
 pub(super) fn accept(own: Greeting, listener: &TcpListener, inbox: &Inbox<Node>) {
-    let peers = Arc::new(Peers::default());
+    let connections = Arc::new(()); // each thread holds a clone
     loop {
         match listener.accept() {
-            Ok((stream, _)) if Arc::strong_count(&peers) <= CONNECTIONS_MAX => {
+            Ok((stream, _)) if Arc::strong_count(&connections) <= CONNECTIONS_MAX => {
                 let inbox = inbox.clone();
-                let peers = Arc::clone(&peers);
-                thread::spawn(move || _ = receive(own, stream, &inbox, &peers));
+                let connection = Arc::clone(&connections);
+                thread::spawn(move || {
+                    let _ = receive(own, stream, &inbox);
+                    drop(connection);
+                });
             }
             Ok(_) => warn("closing new connections, because too many are open"),
             Err(_) => thread::sleep(RETRY_INTERVAL), // the process may be out of file descriptors
@@ -96,21 +95,16 @@ pub(super) fn accept(own: Greeting, listener: &TcpListener, inbox: &Inbox<Node>)
     }
 }
 
-/// Receives until an error. Each of the `peers` gets one connection, or two processes could act as one voter.
-fn receive(own: Greeting, mut stream: TcpStream, inbox: &Inbox<Node>, peers: &Peers) -> Result<()> {
+/// Receives until an error.
+fn receive(own: Greeting, mut stream: TcpStream, inbox: &Inbox<Node>) -> Result<()> {
     configure(&stream)?;
     write_frame(&mut stream, &(PROTOCOL, own))?;
     let (PROTOCOL, Greeting { cluster, id }) = read_frame(&mut stream)? else { return Ok(()) };
     own.cluster.admit(id, cluster).inspect_err(|reason| warn(reason))?;
-    if !peers.lock().expect("no panic").insert(id) {
-        warn(&format!("{id} is already connected, so two processes may have that id"));
-        return Ok(());
-    }
 
     while let Ok(message) = read_frame(&mut stream) {
         inbox.receive(id, Second(message))?;
     }
-    peers.lock().expect("no panic").remove(&id);
     Ok(())
 }
 

@@ -6,10 +6,10 @@ use quorate_gossip::Message;
 use quorate_journal::Inbox;
 use quorate_machine::Either::First;
 
-use super::{cluster::ClusterId, cluster::PROTOCOL, log::warn, recipe::Node};
+use super::{cluster::ClusterName, cluster::PROTOCOL, log::warn, recipe::Node};
 
 pub(super) struct Udp {
-    pub(super) cluster: ClusterId,
+    pub(super) cluster: ClusterName,
     pub(super) socket: UdpSocket,
 }
 

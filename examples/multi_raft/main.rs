@@ -1,22 +1,24 @@
 //! Many Raft groups on your own storage and transport. Each group replicates one counter.
 //!
 //! - `node.rs` drives all groups as one `Fleet`, on one tokio task.
+//! - `replacement.rs` replaces a node that has lost its database, in all groups.
 //! - `storage.rs` keeps the records of all groups in one redb database, with one sync per batch. A start needs
 //!   free space for a copy of it.
 //! - `transport.rs` sends the messages of all groups over one TCP connection to each peer.
 //!
 //! ```sh
-//! id=1 # and 2 and 3, in two more terminals
-//! cargo run --example multi_raft new quorate-data/groups-$id $id 100 1=127.0.0.1:9201 2=127.0.0.1:9202 3=127.0.0.1:9203
+//! id=1 mode=new # in two more terminals, id=2 mode=start and id=3 mode=start
+//! cargo run --example multi_raft $mode quorate-data/groups-$id $id 100 1=127.0.0.1:9201 2=127.0.0.1:9202 3=127.0.0.1:9203
 //! ```
 //!
-//! Type `add GROUP AMOUNT` or `get GROUP` into any of them. The groups are numbered from 0. Restart a node with
-//! `start` in place of `new`, even if it has lost its directory: it then rejoins. The old process's messages must be
-//! gone by then. On loopback they are, but across a network TCP can deliver them minutes later.
+//! Type `add GROUP AMOUNT` or `get GROUP` into any of them. The groups are numbered from 0. `new` creates them, and
+//! every other start says `start`. Without its directory, a node waits and says why. Correct its path. If the
+//! directory is lost, type `replace ID` into another node, and repeat that if that node stops before it has responded.
 //!
-//! The nodes and the number of groups are fixed. The list of nodes and addresses identifies the cluster, so it
-//! must be the same on all of them. Peers are not authenticated, so the example accepts only loopback
-//! addresses. Each idle group sends its own heartbeats: `testing/bench/docs/shards.md` has that cost.
+//! The nodes and the number of groups are fixed: `Builder::within` is for groups that are created at run time. The
+//! list of nodes and addresses names the cluster, so it must be the same on all of them. Peers are not authenticated,
+//! so the example accepts only loopback addresses. Each idle group sends its own heartbeats:
+//! `testing/bench/docs/shards.md` has that cost.
 //!
 //! It leaves out two things from the checklist in `machine/docs/driving.md`. It sends only to the listed addresses,
 //! which is enough for fixed members. And it prints on its event loop, which stalls if the output is not read.
@@ -26,6 +28,7 @@
 #[path = "../convert_redb.rs"]
 mod convert_redb; // delete this module and its one call from a new copy
 mod node;
+mod replacement;
 mod storage;
 mod transport;
 
@@ -67,7 +70,6 @@ pub(crate) async fn run(arguments: &[&str], tune: fn(&mut Config)) -> Result<(),
     let [mode @ ("new" | "start"), directory, id, groups, members @ ..] = arguments else {
         return Err(USAGE.into());
     };
-    let is_new = *mode == "new";
     let id: NodeId = parse(id, "id")?;
     let groups: Group = parse(groups, "number of groups")?;
     if !(1..=GROUPS_MAX).contains(&groups) {
@@ -78,17 +80,16 @@ pub(crate) async fn run(arguments: &[&str], tune: fn(&mut Config)) -> Result<(),
 
     // The transport has the addresses, so Raft needs none.
     let initial = members.keys().map(|id| (*id, ""));
-    let mut builder =
-        Builder::new(id, initial)?.max_message_bytes(transport::MESSAGE_BYTES_MAX).configure(tune);
-    if !is_new {
-        convert_redb::if_old(&Path::new(directory).join("raft.redb"))?;
-        builder = builder.rejoin(getrandom::u64()?);
-    }
+    let builder = Builder::new(id, initial)?.max_message_bytes(transport::MESSAGE_BYTES_MAX).configure(tune);
 
+    convert_redb::if_old(&Path::new(directory).join("raft.redb"))?;
     let ids: Vec<u64> = members.keys().map(|id| id.0).collect();
     let owner = format!("node {} of {ids:?}, with {groups} groups", id.0);
-    let storage = Storage::open(Path::new(directory), &owner, is_new)?;
-    let node = Node::start(&builder, groups, storage, Transport::start(id, &members, listener))?;
+    let storage = Storage::open(Path::new(directory), &owner)?;
+    let mut node = Node::start(&builder, groups, storage, Transport::start(id, &members, listener))?;
+    if *mode == "new" {
+        node.create_groups().await?;
+    }
 
     println!("node {id} runs {groups} groups");
     let (requests, queue) = mpsc::channel(1024);
@@ -120,7 +121,7 @@ fn parse_members(arguments: &[&str]) -> Result<BTreeMap<NodeId, SocketAddr>, Err
 fn read_requests(requests: &mpsc::Sender<Request>) {
     for line in io::stdin().lock().split(b'\n').map_while(Result::ok) {
         let Some(request) = parse_request(&String::from_utf8_lossy(&line)) else {
-            println!("error: the commands are `add GROUP AMOUNT` and `get GROUP`");
+            println!("error: the commands are `add GROUP AMOUNT`, `get GROUP` and `replace ID`");
             continue;
         };
         if requests.blocking_send(request).is_err() {
@@ -135,6 +136,7 @@ fn parse_request(line: &str) -> Option<Request> {
             Some(Request::Add { group: group.parse().ok()?, amount: amount.parse().ok()? })
         }
         ["get", group] => Some(Request::Get { group: group.parse().ok()? }),
+        ["replace", id] => Some(Request::Replace { id: id.parse().ok()? }),
         _ => None,
     }
 }

@@ -7,12 +7,13 @@ use std::{
 
 use quorate_machine::{Durable as _, Effect, Fleet, FleetEvent, Keyed, Seed, Stepper, Tag, Time};
 use quorate_raft::Ignored;
-use quorate_raft::node::{Builder, Command, Event, RaftNode};
+use quorate_raft::node::{Builder, Command, Event, NodeId, RaftNode, Waiting};
 use serde::{Deserialize, Serialize};
 use tokio::{sync::mpsc, time::Instant};
 
 use super::{
     Error, Group,
+    replacement::Replacement,
     storage::{Storage, Write, Writer},
     transport::Transport,
 };
@@ -25,10 +26,13 @@ const IN_FLIGHT_MAX: usize = 1024;
 const CHECKPOINT_BYTES_MIN: usize = 1024;
 /// How often a group reports a lasting reason to ignore messages.
 const LOG_INTERVAL: Duration = Duration::from_secs(60);
+/// How often the node advances a replacement, and checks what its groups wait for.
+const TICK: Duration = Duration::from_millis(250);
 
 pub(super) enum Request {
     Add { group: Group, amount: u64 },
     Get { group: Group },
+    Replace { id: NodeId },
 }
 
 /// A log entry. `start` and `sequence` let the proposer recognize it, and reply with its result.
@@ -54,6 +58,8 @@ pub(super) struct Node {
     counters: BTreeMap<Group, u64>,
     wal_sizes: BTreeMap<Group, WalSize>,
     logged: BTreeMap<Group, Ignored>,
+    waiting: Option<Waiting>,
+    replacement: Option<Replacement>,
     /// Random at each start, because the log has the sequence numbers of earlier starts too.
     start: u64,
     last_sequence: u64,
@@ -88,6 +94,8 @@ impl Node {
             counters: BTreeMap::new(),
             wal_sizes,
             logged: BTreeMap::new(),
+            waiting: None,
+            replacement: None,
             start: getrandom::u64()?,
             last_sequence: 0,
             in_flight: BTreeMap::new(),
@@ -95,9 +103,19 @@ impl Node {
         })
     }
 
+    /// The requests of all groups share one transaction, so a crash keeps all or none.
+    pub(super) async fn create_groups(&mut self) -> Result<(), Error> {
+        let now = self.now();
+        for group in self.wal_sizes.keys() {
+            self.fleet.submit(now, Keyed { key: *group, inner: Command::NewCluster });
+        }
+        self.perform_effects(now).await
+    }
+
     /// Runs until `requests` is closed and each request has its reply, or until the disk fails.
     pub(super) async fn run(mut self, mut requests: mpsc::Receiver<Request>) -> Result<(), Error> {
         let mut is_open = true;
+        let mut next_tick = self.now() + TICK;
         while is_open || !self.in_flight.is_empty() {
             let timeout = self.fleet.timeout(self.now());
             let capacity = IN_FLIGHT_MAX - self.in_flight.len();
@@ -125,9 +143,53 @@ impl Node {
             for request in &batch {
                 self.submit(now, request)?;
             }
+            // Each group has timers, so the loop wakes often enough for this.
+            if next_tick <= now {
+                self.advance_replacement(now);
+                self.log_waiting();
+                next_tick = now + TICK;
+            }
             self.perform_effects(now).await?;
         }
         Ok(())
+    }
+
+    fn begin_replacement(&mut self, id: NodeId) {
+        if !self.transport.is_peer(id) {
+            println!("error: {id} is not one of the other nodes");
+        } else if let Some(replacement) = &self.replacement {
+            println!("error: {} is still being replaced", replacement.id);
+        } else {
+            self.replacement = Some(Replacement::new(id, self.wal_sizes.keys().copied()));
+        }
+    }
+
+    fn advance_replacement(&mut self, now: Time) {
+        let Some(replacement) = &mut self.replacement else { return };
+        for command in replacement.next_commands(self.fleet.machine()) {
+            self.fleet.submit(now, command);
+        }
+        if replacement.is_done() {
+            println!("{} is replaced in all groups", replacement.id);
+            self.replacement = None;
+        }
+    }
+
+    /// The groups share a database, so the first one that waits speaks for all.
+    fn log_waiting(&mut self) {
+        let waiting = self.wal_sizes.keys().find_map(|group| self.fleet.machine().get(group)?.waiting());
+        match waiting {
+            _ if waiting == self.waiting => {}
+            Some(reason @ Waiting::NewCluster) => {
+                eprintln!("{reason}. The argument `new` submits NewCluster")
+            }
+            Some(reason @ Waiting::Replacement) => {
+                eprintln!("{reason}. `replace ID` on another node does both")
+            }
+            Some(reason) => eprintln!("{reason}"),
+            None => {}
+        }
+        self.waiting = waiting;
     }
 
     fn log_ignored(&mut self, now: Time, group: Group) {
@@ -147,6 +209,10 @@ impl Node {
             Request::Add { group, amount } => {
                 let addition = Addition { start: self.start, sequence: self.last_sequence, amount };
                 Keyed { key: group, inner: Command::Propose(postcard::to_allocvec(&addition)?.into()) }
+            }
+            Request::Replace { id } => {
+                self.begin_replacement(id);
+                return Ok(());
             }
         };
 
@@ -209,6 +275,10 @@ impl Node {
             Event::Readable { tag, .. } => self.finish(tag, group, &self.counter(group).to_string()),
             // `apply` has already replied, unless a snapshot has replaced the entry.
             Event::Proposed { tag, .. } => self.finish(tag, group, "added"),
+            // The node stops, so that `new` cannot stay in a script until a path is wrong.
+            Event::Rejected { error, .. } if error.command == Command::NewCluster => {
+                return Err(format!("{}: restart a node with `start`", error.reason).into());
+            }
             Event::Rejected { tag, error } => self.finish(tag, group, &format!("rejected: {}", error.reason)),
             Event::Unknown { tag } => self.finish(tag, group, "unknown"),
             _ => {}

@@ -60,6 +60,10 @@ impl Transport {
         Self { outboxes, inbox }
     }
 
+    pub(super) fn is_peer(&self, id: NodeId) -> bool {
+        self.outboxes.contains_key(&id)
+    }
+
     /// Drops the message if the peer's queue is full, so that a slow peer does not delay the others.
     pub(super) fn send(&self, to: NodeId, message: Message) {
         if let Some(outbox) = self.outboxes.get(&to) {

@@ -3,15 +3,14 @@
 //! and commands to try.
 //!
 //! ```sh
-//! id=1 # and 2 and 3, in two more terminals
-//! cargo run --example raft_sqlite new quorate-data/sqlite-$id $id 127.0.0.1:930$id 127.0.0.1:9301,127.0.0.1:9302,127.0.0.1:9303
+//! id=1 mode=new # in two more terminals, id=2 mode=start and id=3 mode=start
+//! cargo run --example raft_sqlite $mode quorate-data/sqlite-$id $id 127.0.0.1:930$id 127.0.0.1:9301,127.0.0.1:9302,127.0.0.1:9303
 //! ```
 //!
 //! The arguments after the directory are the node's id and address, the addresses of the initial members 1, 2, 3,
-//! and optionally the limit of the log in bytes. The list identifies the cluster, so it never changes. Only the
-//! first start of an initial member says `new`. Every other start says `start`, even after the directory was
-//! lost. The old process's messages must be gone by then. Peers are not authenticated, so this is for a trusted
-//! network.
+//! and optionally the limit of the log in bytes. The list names the cluster, so it never changes. `new` creates the
+//! cluster, and every other start says `start`. Without its directory, a node waits and says why. Peers are not
+//! authenticated, so this is for a trusted network.
 //!
 //! The event loop writes the database itself. Before it replaces the database, it also waits until no other program
 //! has that open. The driver's `mod.rs` says what else can stall it.
@@ -32,7 +31,7 @@ use std::collections::BTreeMap;
 use std::net::{SocketAddr, TcpListener};
 use std::{env, path::PathBuf, process::ExitCode, str::FromStr, sync::mpsc, time::Duration};
 
-use quorate_raft::node::{Builder, Image, NodeId, Seed, Time};
+use quorate_raft::node::{Builder, Command, Image, NodeId, Seed, Time};
 
 use self::database::Database;
 use self::driver::{Driver, LockedPath};
@@ -72,27 +71,26 @@ fn main() -> ExitCode {
 }
 
 pub(crate) fn run(options: Options) -> Result<()> {
-    let Options { is_new, directory, own, listen, log_bytes_max, mut builder } = options;
+    let Options { is_new, directory, own, listen, log_bytes_max, builder } = options;
     database::check_version(rusqlite::version_number())?;
 
     let listener =
         TcpListener::bind(listen).map_err(|error| format!("cannot listen on {listen}: {error}"))?;
     let owner = format!("node {} of {}", own.id.0, own.cluster);
-    let _lock = directory::enter(&directory, &owner, is_new)
+    let _lock = directory::enter(&directory, &owner)
         .map_err(|error| format!("cannot use {}: {error}", directory.display()))?;
     transfer::delete_unfinished()?;
 
-    let seed = Seed::random();
-    if !is_new {
-        builder = builder.rejoin(seed.number());
-    }
     let database = Database::open(&own.cluster)?;
     let wal = LockedPath::lock(WAL)?;
-    let (replica, raft) = Replica::start(database, builder, wal.replay()?, seed, Time::ZERO)?;
+    let (replica, raft) = Replica::start(database, builder, wal.replay()?, Seed::random(), Time::ZERO)?;
 
     let (requests, queue) = mpsc::sync_channel(REQUESTS_MAX);
     let connect = |inputs| Tcp::start(own.clone(), listener, Inboxes { inputs, requests });
-    let driver = Driver::start(raft, wal, log_bytes_max, connect)?;
+    let mut driver = Driver::start(raft, wal, log_bytes_max, connect)?;
+    if is_new {
+        driver.submit(Command::NewCluster);
+    }
 
     println!("node {} is running", own.id.0);
     Node { own, driver, replica, server: Server::new(queue), subjects: BTreeMap::new() }.run()
@@ -123,7 +121,7 @@ impl Options {
                 config.log_bytes_max = log_bytes_max;
             });
 
-        // Invalid settings must fail before `new` has filled the directory.
+        // Invalid settings must fail before the directory has an owner.
         builder.clone().start(Image::default(), Seed::random(), Time::ZERO)?;
 
         let own = Identity { cluster: (*list).to_owned(), id, address };

@@ -43,7 +43,7 @@ impl Node {
             Download::start(move || tcp::connect(&handshake, address.parse().map_err(io::Error::other)?))
         };
 
-        if self.replica.admits(&message, start_fetch)? {
+        if self.replica.admits(self.driver.raft(), &message, start_fetch)? {
             self.driver.receive(from, message);
         }
         Ok(())

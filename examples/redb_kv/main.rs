@@ -8,14 +8,15 @@
 //!
 //! Type `add 2 127.0.0.1:9102` into the first, and then any of [`COMMANDS`] into either.
 //!
-//! **Restart a node with `start` in place of `new`**, and one that has joined with `join`. After a lost disk, `new`
-//! can start a second, empty cluster that accepts writes, whereas `start` waits. This example has no commands to
-//! replace such a node or to let it rejoin: see `runtime/service/docs/operating/lost-disk.md`.
+//! `new` creates the cluster, so only one node's first start has it. Any other start of an initial member says `start`,
+//! and that of a node which has joined says `join`. Without its directory, a node waits and says why. Correct its path.
+//! If the directory is lost, type `replace ID ADDRESS` into the leader.
 //!
 //! Nodes on several hosts need mutual TLS. Create their certificates with
 //! `quorate certificate --cluster-id redb-kv 1=node-a 2=node-b`, and begin the arguments of node 1 with
 //! `--certificates certificates/node-1` (after `--`, for `cargo run`).
 //!
+//! A database that you have filled yourself creates its cluster without `new`, if its node is the only initial member.
 //! `restore=FILE` in place of `new` starts a node of a new cluster from a backup. Restart such a node with
 //! `start`.
 //!
@@ -45,7 +46,7 @@ use quorate_service::{
 use self::kv::{Command, Error, Kv, Reply};
 
 const USAGE: &str = "the arguments are: [--certificates DIRECTORY] new|start|join|restore=FILE|rescue=FILE DIRECTORY ID ID=ADDRESS...";
-const COMMANDS: &str = "put KEY VALUE, get KEY, increment KEY, load PREFIX MEGABYTES, checksum, add ID ADDRESS, backup FILE, retries, ready, metrics";
+const COMMANDS: &str = "put KEY VALUE, get KEY, increment KEY, load PREFIX MEGABYTES, checksum, add ID ADDRESS, replace ID ADDRESS, backup FILE, retries, ready, metrics";
 
 fn main() -> Result<(), Error> {
     tracing_subscriber::fmt().with_max_level(tracing::Level::WARN).with_writer(io::stderr).init();
@@ -76,7 +77,6 @@ pub(crate) fn run(
     };
     let mut config = configure("redb-kv", id.parse()?, directory.join("wal"), nodes)?;
     config.certificates = certificates.map(CertificateFiles::in_folder);
-    config.no_bootstrap = *mode == "start";
     config.version = kv::VERSION;
 
     let database = directory.join("kv.redb");
@@ -91,6 +91,11 @@ pub(crate) fn run(
         Some(file) => Node::start_persistent_from(File::open(file)?, config, state)?,
         None => Node::start_persistent(config, state)?,
     };
+
+    // A second `new` fails, so that it cannot stay in a script until a path is wrong.
+    if *mode == "new" {
+        block_on(node.new_cluster()).map_err(|error| format!("{error}: restart a node with `start`"))?;
+    }
 
     let watched = node.clone();
     thread::spawn(move || {
@@ -191,6 +196,10 @@ impl Client {
             ["checksum"] => checksum(self.up_to_date()?),
             ["add", id, address] => {
                 block_on(self.node.add(id.parse()?, address.parse()?))?;
+                Ok("ok".into())
+            }
+            ["replace", id, address] => {
+                block_on(self.node.replace_disk(id.parse()?, address.parse()?))?;
                 Ok("ok".into())
             }
             ["backup", _, ..] => {

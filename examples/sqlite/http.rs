@@ -27,6 +27,7 @@ pub(super) fn router(service: Service) -> Router {
         .route("/status", get(status))
         .route("/metrics", get(metrics))
         .route("/members/{id}", put(add_member))
+        .route("/members/{id}/disk", put(replace_disk))
         .route("/peers/{id}", get(upgrade))
         .layer(DefaultBodyLimit::max(BODY_BYTES_MAX))
         .with_state(service)
@@ -92,6 +93,17 @@ async fn add_member(service: State<Service>, Path(id): Path<u64>, Json(address):
     Ok(Json(()))
 }
 
+/// Lets a member whose directory is lost continue with an empty one. Only the leader accepts it.
+async fn replace_disk(
+    service: State<Service>,
+    Path(id): Path<u64>,
+    Json(address): Json<String>,
+) -> Reply<()> {
+    let address = peers::loopback(&address).map_err(|why| HttpError(StatusCode::BAD_REQUEST, why.into()))?;
+    service.node.replace_disk(id, address.into()).await?;
+    Ok(Json(()))
+}
+
 async fn upgrade(service: State<Service>, Path(peer): Path<u64>, request: Request) -> impl IntoResponse {
     tokio::spawn(async move {
         if let Err(error) = accept_peer(&service, peer, request).await {
@@ -118,9 +130,11 @@ impl From<Error> for HttpError {
             | Error::CatchingUp
             | Error::NotAMember
             | Error::NotReady(_)
+            | Error::NotLeader { .. }
+            | Error::Waiting(_)
             | Error::Stopped => StatusCode::SERVICE_UNAVAILABLE,
             Error::Expired => StatusCode::GONE,
-            Error::Refused(_) | Error::AskLeader | Error::OtherCluster { .. } | Error::ReusedId { .. } => {
+            Error::Refused(_) | Error::AskLeader | Error::OtherCluster { .. } | Error::OtherRole { .. } => {
                 StatusCode::CONFLICT
             }
             Error::NotEncoded | _ => StatusCode::INTERNAL_SERVER_ERROR,

@@ -57,6 +57,7 @@ async fn returns_when_the_node_ends_as_leader() -> Result<(), Failure> {
     let database = super::Database::open(directory.path().join("stock.db"))?;
     let reader = database.reader();
     let node = Node::start_persistent(config, Persistent::new(database))?;
+    node.new_cluster().await?;
     node.watch().wait_for(|view| view.role == Role::Leader).await?;
     node.stop().await?;
     assert_eq!(node.watch().borrow().role, Role::Leader);

@@ -5,7 +5,8 @@
 //! you need TLS.
 //!
 //! It does not write SQLite's log again at a start. So after a failed sync of the database on Linux, reboot before
-//! you restart the node. Otherwise a later power failure can lose commits of the database, and the node must rejoin.
+//! you restart the node. Otherwise a later power failure can lose commits of the database, and the node needs a new
+//! directory.
 #![allow(
     clippy::print_stdout,
     clippy::print_stderr,
@@ -30,7 +31,7 @@ use self::{
     peers::Peers,
 };
 
-const USAGE: &str = "usage: sqlite start|join ID 1=127.0.0.1:8201 2=127.0.0.1:8202 …";
+const USAGE: &str = "usage: sqlite new|start|join ID 1=127.0.0.1:8201 2=127.0.0.1:8202 …";
 pub(crate) const SECRET_FILE: &str = "quorate-data/sqlite-secret";
 
 type Failure = Box<dyn Error + Send + Sync>;
@@ -52,7 +53,7 @@ async fn main() -> Result<(), Failure> {
 
 /// Serves until the node ends. A node that lags by more than `trailing_log_bytes` gets a snapshot stream.
 pub(crate) async fn run(arguments: &[&str], trailing_log_bytes: u64) -> Result<(), Failure> {
-    let [mode @ ("start" | "join"), id, list @ ..] = arguments else { return Err(USAGE.into()) };
+    let [mode @ ("new" | "start" | "join"), id, list @ ..] = arguments else { return Err(USAGE.into()) };
     let id = id.parse().map_err(|_| USAGE)?;
     let mut nodes = Vec::new();
     for node in list {
@@ -79,6 +80,12 @@ pub(crate) async fn run(arguments: &[&str], trailing_log_bytes: u64) -> Result<(
     let reader = database.reader();
     let state = Persistent::new(database).with_trailing_log_bytes(trailing_log_bytes);
     let node = Node::start_persistent(config.with_dialer(peers.dialer()), state)?;
+
+    // A second `new` fails, so that it cannot stay in a script until a path is wrong.
+    if *mode == "new" {
+        node.new_cluster().await.map_err(|error| format!("{error}: restart a node with `start`"))?;
+    }
+
     let service = Service { node, reader, peers };
     println!("Node {id} serves http://{address}");
 

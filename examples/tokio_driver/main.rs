@@ -6,8 +6,9 @@
 //! ```
 //!
 //! The network and the write-ahead logs (WALs) are in memory. So this example leaves out what the checklist in
-//! `machine/docs/driving.md` asks of a transport and of files. It also treats an empty WAL as a first start, and does
-//! not log Raft's `last_ignored`. Commands are bounded in bytes, but a batch of messages or records only in count.
+//! `machine/docs/driving.md` asks of a transport and of files. It creates its cluster itself, which an operator must do
+//! for real nodes, and logs neither Raft's `waiting` nor `last_ignored`. Commands are bounded in bytes, but a batch of
+//! messages or records only in count.
 #![allow(clippy::print_stdout, reason = "it reports on the terminal")]
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "a driver reads the clock")]
 
@@ -47,7 +48,7 @@ struct Node {
 
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> Result<(), Box<dyn Error>> {
-    let mut wals = empty_wals();
+    let mut wals = create_cluster().await?;
     for _ in 0..3 {
         let nodes = start(wals)?;
         for node in &nodes {
@@ -79,8 +80,13 @@ impl Node {
     }
 }
 
-fn empty_wals() -> Vec<MemoryWal> {
-    IDS.iter().map(|_| MemoryWal::default()).collect()
+/// Returns the WALs of a new cluster. No later start submits `NewCluster`, even if a WAL is empty.
+async fn create_cluster() -> Result<Vec<MemoryWal>, Box<dyn Error>> {
+    let nodes = start(IDS.iter().map(|_| MemoryWal::default()).collect())?;
+    let Some(Event::Done { .. }) = nodes[0].client.call(Command::NewCluster, 0).await else {
+        return Err("the cluster was not created".into());
+    };
+    Ok(cut_power(nodes).await?)
 }
 
 fn start(wals: Vec<MemoryWal>) -> Result<Vec<Node>, Box<dyn Error>> {

@@ -181,6 +181,14 @@ fn sole_voter() -> Builder {
     Builder::new(NodeId(1), [(NodeId(1), "")]).unwrap()
 }
 
+fn node_of_a_new_cluster() -> RaftNode {
+    let mut image = quorate_raft::Image::default();
+    for record in sole_voter().bootstrap(quorate_raft::LogId::ZERO, "", Seed::from_parts(7, 0)).unwrap() {
+        RaftNode::absorb(&mut image, record).unwrap();
+    }
+    sole_voter().start(image, Seed::from_parts(8, 0), Time::ZERO).unwrap()
+}
+
 #[test]
 fn a_replay_does_not_sleep_between_batches() {
     use quorate_raft::{Entry, Image, Index, Payload, Term};
@@ -215,8 +223,7 @@ async fn a_burst_waits_in_front_of_the_state_machine() {
         calls.spawn(async move { client.call(command, PAYLOAD_BYTES).await });
     }
 
-    let node =
-        sole_voter().start(quorate_raft::Image::default(), Seed::from_parts(7, 0), Time::ZERO).unwrap();
+    let node = node_of_a_new_cluster();
     let mut in_flight_max = 0;
     let app = Observer(|node: &RaftNode| in_flight_max = node.status().outstanding.max(in_flight_max));
     drive(node, Disk(Arc::default()), app, mpsc::channel(1).1, requests).await.unwrap();
@@ -229,7 +236,7 @@ async fn a_burst_waits_in_front_of_the_state_machine() {
 
 #[tokio::test]
 async fn acknowledged_writes_survive_checkpoints_and_power_failures() {
-    let mut wals = crate::empty_wals();
+    let mut wals = crate::create_cluster().await.unwrap();
     let mut acknowledged = 0;
     let mut unknown = 0;
     let mut last_count = 0;
@@ -274,8 +281,7 @@ impl<R> Wal<R> for FailingDisk {
 
 #[tokio::test]
 async fn a_failed_sync_stops_the_node_and_acknowledges_nothing() {
-    let node =
-        sole_voter().start(quorate_raft::Image::default(), Seed::from_parts(7, 0), Time::ZERO).unwrap();
+    let node = node_of_a_new_cluster();
     let (client, requests) = Client::<RaftNode>::new();
     let driver = drive(node, FailingDisk, Observer(|_: &RaftNode| {}), mpsc::channel(1).1, requests);
 

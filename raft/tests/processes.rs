@@ -13,7 +13,7 @@ mod raft_files;
 mod raft_udp;
 
 use std::{
-    fs,
+    array, fs,
     io::{Read, Write},
     net::{SocketAddr, TcpListener, TcpStream, UdpSocket},
     path::Path,
@@ -22,7 +22,10 @@ use std::{
     thread,
 };
 
-use quorate_raft::{Body, Entry, Index, LogId, Message, NodeId, Payload, Refusal, Term};
+use quorate_raft::{
+    Body, ClusterId, Entry, Envelope, Hello, Index, LogId, Message, NodeId, Payload, Refusal, Stage,
+    Standing, Term, Waiting, WalId,
+};
 use quorate_sim::{
     harness::{Process, TIMEOUT, child, eventually, run_if_child, run_tests, test},
     ports::{free_addresses, free_udp_addresses},
@@ -53,9 +56,10 @@ fn main() -> ExitCode {
         test("a_file_that_cannot_be_stored_is_removed", unstored_file),
         test("a_message_for_another_id_or_cluster_is_dropped", reused_address),
         test("a_peer_with_the_same_id_is_reported", same_id),
-        test("a_node_that_is_rejoining_says_so", rejoining),
-        test("a_node_that_has_lost_its_wal_does_not_vote", lost_wal),
-        test("a_node_that_rejoins_at_a_new_address_catches_up", new_address),
+        test("only_the_argument_new_creates_a_cluster_and_only_once", first_start),
+        test("a_node_without_its_wal_does_not_vote_until_its_path_is_corrected", wrong_path),
+        test("a_lost_wal_is_replaced_at_a_new_address", new_address),
+        test("a_node_that_has_lost_its_files_and_its_wal_is_replaced", lost_files),
         test("a_reply_goes_to_the_source_and_not_to_the_stored_address", moved_peer),
         test("input_may_have_a_byte_order_mark_and_lines_that_are_not_utf8", encodings),
         test("a_follower_that_is_killed_while_it_fetches_files_resumes_from_another_node", interrupted_fetch),
@@ -78,6 +82,19 @@ impl Node {
     fn start(directory: &Path, args: &[&str]) -> Self {
         let process = Process::interactive(example(directory, args).stderr(Stdio::piped()));
         Self { process, voters: String::new() }
+    }
+
+    /// Creates a cluster of these initial members, and waits until each belongs to it.
+    fn create<const N: usize>(directory: &Path, addresses: &[String; N]) -> [Self; N] {
+        let initial = addresses.join(",");
+        let mut nodes = array::from_fn(|place| {
+            let new: &[&str] = if place == 0 { &["new"] } else { &[] };
+            Self::start(directory, &[&[&*(place + 1).to_string(), &addresses[place], &initial], new].concat())
+        });
+        for node in &mut nodes {
+            node.read();
+        }
+        nodes
     }
 
     /// Types a command and returns its outcome.
@@ -127,9 +144,7 @@ fn the_sum_survives() {
     let addresses = free_udp_addresses::<4>();
     let initial = addresses[..3].join(",");
     let start = |id: usize| Node::start(directory.path(), &[&id.to_string(), &addresses[id - 1], &initial]);
-    let mut one = start(1);
-    let two = start(2);
-    let three = start(3);
+    let [mut one, two, three] = Node::create(directory.path(), addresses.first_chunk().unwrap());
     one.count_to(10);
     // By now the initial members are in the log, and the next 500 entries cannot fit into it.
     drop(three);
@@ -157,9 +172,7 @@ fn the_sum_survives() {
 fn bursts() {
     let directory = tempfile::tempdir().unwrap();
     let addresses = free_udp_addresses::<3>();
-    let initial = addresses.join(",");
-    let start = |id: usize| Node::start(directory.path(), &[&id.to_string(), &addresses[id - 1], &initial]);
-    let mut nodes = [1, 2, 3].map(start);
+    let mut nodes = Node::create(directory.path(), &addresses);
     let before = nodes[0].count_to(10);
 
     // On an overloaded host, the short election timeout can expire. That is the only excuse for a failure.
@@ -203,7 +216,7 @@ fn count_leader_changes(nodes: &[Node]) -> usize {
 fn burst_beyond_the_log() {
     let directory = tempfile::tempdir().unwrap();
     let [address] = free_udp_addresses();
-    let mut node = Node::start(directory.path(), &["1", &address, &address]);
+    let mut node = Node::start(directory.path(), &["1", &address, &address, "new"]);
     let before = node.count_to(1);
 
     node.send_burst();
@@ -232,6 +245,7 @@ fn batches() {
 fn append(bytes: usize) -> Message {
     let entries = vec![Entry { term: Term(1), payload: Payload::Data(vec![0; bytes].into()) }].into();
     Message {
+        envelope: Envelope::ZERO,
         term: Term(1),
         body: Body::Append { prev: LogId::ZERO, entries, committed: Index::ZERO, round: 0 },
     }
@@ -279,9 +293,7 @@ fn host_names() {
     let addresses = free_udp_addresses::<2>().map(|address| address.replace("127.0.0.1", "localhost"));
     assert!(addresses[0].starts_with("localhost:"));
 
-    let initial = addresses.join(",");
-    let start = |id: usize| Node::start(directory.path(), &[&id.to_string(), &addresses[id - 1], &initial]);
-    let [mut one, mut two] = [1, 2].map(start);
+    let [mut one, mut two] = Node::create(directory.path(), &addresses);
     let sum = one.count_to(3);
     assert!(two.read() >= sum);
 }
@@ -291,7 +303,7 @@ fn locked_wal() {
     let directory = tempfile::tempdir().unwrap();
     let [address, other] = free_udp_addresses();
     let args = ["1", &address, &address];
-    let mut node = Node::start(directory.path(), &args);
+    let mut node = Node::start(directory.path(), &["1", &address, &address, "new"]);
     assert_eq!(node.ask("40"), "sum 40");
 
     let second = Process::start(example(directory.path(), &["1", &other, &address]));
@@ -303,117 +315,133 @@ fn locked_wal() {
     assert_eq!(Node::start(directory.path(), &args).read(), 42);
 }
 
-fn pre_vote(list: &str, from: u64, to: u64, term: u64) -> Vec<u8> {
-    let message = Message { term: Term(term), body: Body::PreVote { last: LogId::ZERO } };
+/// Asks a node for the identity of its WAL.
+fn hello(list: &str, from: u64, to: u64) -> Vec<u8> {
+    let hello = Hello {
+        wal: WalId(from),
+        stage: Stage::Empty,
+        cluster: ClusterId::ZERO,
+        list: 0,
+        is_request: true,
+        standing: Standing::Unknown,
+    };
+    let message = Message { envelope: Envelope::ZERO, term: Term(0), body: Body::Hello(hello) };
     postcard::to_allocvec(&(crc32fast::hash(list.as_bytes()), NodeId(from), NodeId(to), message)).unwrap()
 }
 
-fn receive(socket: &UdpSocket) -> Message {
+/// The receiver of the next response. The node's own requests are skipped.
+fn next_response(socket: &UdpSocket) -> NodeId {
     let mut buffer = [0; 100];
     socket.set_read_timeout(Some(TIMEOUT)).unwrap();
-    let length = socket.recv(&mut buffer).unwrap();
-    let (_, _, _, message): (u32, NodeId, NodeId, Message) = postcard::from_bytes(&buffer[..length]).unwrap();
-    message
+    loop {
+        let length = socket.recv(&mut buffer).unwrap();
+        let (_, _, to, message): (u32, NodeId, NodeId, Message) =
+            postcard::from_bytes(&buffer[..length]).unwrap();
+        if matches!(message.body, Body::Hello(Hello { is_request: false, .. })) {
+            return to;
+        }
+    }
 }
 
-/// Node 3 has the address of node 2, and of node 3 of another cluster. The test plays node 1 of both.
+/// Node 3 has the address of node 2, and of node 3 of another cluster. The test plays the nodes 5 to 7.
 fn reused_address() {
     let directory = tempfile::tempdir().unwrap();
     let [address] = free_udp_addresses();
     let socket = UdpSocket::bind("127.0.0.1:0").unwrap();
     let list = socket.local_addr().unwrap().to_string();
-    let mut node = Node::start(directory.path(), &["3", &address, &list]);
-    assert!(node.ask("are you up?").starts_with("rejected"));
-    for datagram in [pre_vote(&list, 1, 2, 7), pre_vote("other", 1, 3, 6), pre_vote(&list, 1, 3, 5)] {
+    let node = Node::start(directory.path(), &["3", &address, &list]);
+    node.process.wait_for(&Waiting::Addition.to_string());
+    for datagram in [hello(&list, 7, 2), hello("other", 6, 3), hello(&list, 5, 3)] {
         socket.send_to(&datagram, &address).unwrap();
     }
 
-    assert_eq!(receive(&socket).term, Term(5));
+    assert_eq!(next_response(&socket), NodeId(5));
 }
 
 /// The test plays node 1, which has moved, and node 2, of which node 3 knows nothing.
 fn moved_peer() {
     let directory = tempfile::tempdir().unwrap();
     let [address, stored] = free_udp_addresses();
-    let mut node = Node::start(directory.path(), &["3", &address, &stored]);
-    assert!(node.ask("are you up?").starts_with("rejected"));
+    let node = Node::start(directory.path(), &["3", &address, &stored]);
+    node.process.wait_for(&Waiting::Addition.to_string());
 
     for from in [1, 2] {
         let socket = UdpSocket::bind("127.0.0.1:0").unwrap();
-        socket.send_to(&pre_vote(&stored, from, 3, 5), &address).unwrap();
-        assert_eq!(receive(&socket).term, Term(5), "the reply to node {from}");
+        socket.send_to(&hello(&stored, from, 3), &address).unwrap();
+        assert_eq!(next_response(&socket), NodeId(from));
     }
 }
 
 fn same_id() {
     let directory = tempfile::tempdir().unwrap();
     let [address] = free_udp_addresses();
-    let node =
-        Process::interactive(example(directory.path(), &["1", &address, &address]).stderr(Stdio::piped()));
+    let node = Node::start(directory.path(), &["1", &address, &address, "new"]).process;
     node.wait_for("the leader is n1");
 
     let socket = UdpSocket::bind("127.0.0.1:0").unwrap();
-    socket.send_to(&pre_vote(&address, 1, 1, 5), &address).unwrap();
+    socket.send_to(&hello(&address, 1, 1), &address).unwrap();
     node.wait_for("node 1 has the id of this node");
 }
 
-/// A cluster never starts if its members rejoin at their first start.
-fn rejoining() {
+fn first_start() {
     let directory = tempfile::tempdir().unwrap();
     let [address] = free_udp_addresses();
-    let args = ["1", &address, &address, "rejoin"];
-    let node = Process::interactive(example(directory.path(), &args).stderr(Stdio::piped()));
-    node.wait_for("this node is rejoining");
+    let start = |last: &[&str]| Node::start(directory.path(), &[&["1", &address, &address], last].concat());
+    start(&[]).process.wait_for("The argument `new` submits NewCluster");
+    assert_eq!(start(&["new"]).ask("42"), "sum 42");
+
+    let mut again = start(&["new"]).process;
+    assert!(!again.wait().success());
+    assert!(again.output().contains("start this node without `new`"), "{}", again.output());
+    assert_eq!(start(&[]).read(), 42);
 }
 
-/// Only node 1 still has the writes, so the other two must wait for it.
-fn lost_wal() {
+/// Only the nodes 1 and 2 have the writes.
+fn wrong_path() {
     let directory = tempfile::tempdir().unwrap();
+    let wrong = tempfile::tempdir().unwrap();
     let addresses = free_udp_addresses::<3>();
     let initial = addresses.join(",");
-    let start = |id: usize, last: &[&str]| {
-        Node::start(directory.path(), &[&[&*id.to_string(), &addresses[id - 1], &initial], last].concat())
-    };
-    let mut one = start(1, &[]);
-    let two = start(2, &[]);
+    let start = |path: &Path, id: usize| Node::start(path, &[&id.to_string(), &addresses[id - 1], &initial]);
+    let [mut one, two, three] = Node::create(directory.path(), &addresses);
+    drop(three);
     let sum = one.count_to(3);
     drop((one, two));
 
-    fs::remove_file(directory.path().join("raft-2.wal")).unwrap();
-    let mut two = start(2, &["rejoin"]);
-    let mut three = start(3, &[]);
+    let two = start(wrong.path(), 2);
+    let mut three = start(directory.path(), 3);
+    two.process.wait_for(&Waiting::Replacement.to_string());
+    three.process.wait_for("node 2 runs without the write-ahead log");
     let outcome = three.ask("read");
     assert!(outcome.starts_with("rejected"), "{outcome}");
 
-    let _one = start(1, &["rejoin"]);
-    assert!(two.read() >= sum);
+    drop(two);
+    let _two = start(directory.path(), 2);
+    assert!(three.read() >= sum);
 }
 
-/// The leader has received messages from the old address, and the new process sends none until it is contacted.
+/// The leader has received messages from the old address.
 fn new_address() {
     let directory = tempfile::tempdir().unwrap();
     let addresses = free_udp_addresses::<4>();
-    let initial = addresses[..3].join(",");
-    let start = |id: usize| Node::start(directory.path(), &[&id.to_string(), &addresses[id - 1], &initial]);
-    let [mut one, mut two, mut three] = [1, 2, 3].map(start);
-    one.count_to(1);
-    two.count_to(2);
+    let [mut one, two, mut three] = Node::create(directory.path(), addresses.first_chunk().unwrap());
     let sum = three.count_to(3);
     drop(three);
 
     fs::remove_file(directory.path().join("raft-3.wal")).unwrap();
-    let mut three = Node::start(directory.path(), &["3", &addresses[3], &initial, "rejoin"]);
-    let caught_up: i64 = eventually("node 3 catches up", || {
-        one.ask(&format!("add 3 {}", addresses[3]));
-        three.ask("read").strip_prefix("sum ")?.parse().ok()
-    });
-    assert!(caught_up >= sum, "{caught_up} < {sum}");
+    let mut three = Node::start(directory.path(), &["3", &addresses[3], &addresses[..3].join(",")]);
+    three.process.wait_for(&Waiting::Replacement.to_string());
+    one.change("remove 3", "voters [n1, n2]");
+    one.change(&format!("add 3 {}", addresses[3]), "voters [n1, n2, n3]");
+
+    drop(two);
+    assert!(three.read() >= sum);
 }
 
 fn encodings() {
     let directory = tempfile::tempdir().unwrap();
     let [address] = free_udp_addresses();
-    let mut node = Node::start(directory.path(), &["1", &address, &address]);
+    let mut node = Node::start(directory.path(), &["1", &address, &address, "new"]);
     assert_eq!(node.ask("\u{feff}40\r"), "sum 40");
 
     node.process.send(b"\xfc");
@@ -426,7 +454,7 @@ fn corrupt_wals() {
     let [address] = free_udp_addresses();
     let args = ["1", &address, &address];
     let path = directory.path().join("raft-1.wal");
-    let mut node = Node::start(directory.path(), &args);
+    let mut node = Node::start(directory.path(), &["1", &address, &address, "new"]);
     assert_eq!([node.ask("40"), node.ask("2")], ["sum 40", "sum 42"]);
     drop(node);
 
@@ -477,7 +505,7 @@ fn full_disk() {
     let directory = tempfile::tempdir().unwrap();
     let [address] = free_udp_addresses();
     let args = ["1", &address, &address];
-    assert_eq!(Node::start(directory.path(), &args).ask("42"), "sum 42");
+    assert_eq!(Node::start(directory.path(), &["1", &address, &address, "new"]).ask("42"), "sum 42");
 
     let output = on_a_full_disk().args(args).current_dir(&directory).output().unwrap();
     assert!(String::from_utf8_lossy(&output.stderr).contains("FileTooLarge"), "{output:?}");
@@ -515,15 +543,43 @@ fn broken_file_server() -> (String, mpsc::Receiver<()>) {
     (address, requests)
 }
 
+fn start_files(directory: &Path, args: &[&str]) -> Process {
+    Process::interactive(child("files").args(args).current_dir(directory).stderr(Stdio::piped()))
+}
+
+fn lost_files() {
+    let directory = tempfile::tempdir().unwrap();
+    let raft_addresses = free_udp_addresses::<3>().join(",");
+    let file_addresses = free_addresses::<3>().join(",");
+    let start = |id: &str| start_files(directory.path(), &[id, &raft_addresses, &file_addresses]);
+    let one = start_files(directory.path(), &["1", &raft_addresses, &file_addresses, "new"]);
+    let [_two, three] = ["2", "3"].map(start);
+    for nth in 0..40 {
+        retry(&three, &format!("{nth:0>500}"), "appended");
+    }
+    let checksum = retry(&one, "read", "checksum");
+
+    drop(three);
+    fs::remove_file(directory.path().join("files-3.wal")).unwrap();
+    fs::remove_dir_all(directory.path().join("files-3")).unwrap();
+    let three = start("3");
+    three.wait_for(&Waiting::Replacement.to_string());
+
+    eventually("the removal", || {
+        one.ask("remove 3");
+        one.output().contains("the voters are [n1, n2]").then_some(())
+    });
+    retry(&one, "add 3", "appended");
+    assert_eq!(retry(&three, "read", "checksum"), checksum);
+}
+
 fn corrupt_file() {
     let directory = tempfile::tempdir().unwrap();
     let raft_addresses = free_udp_addresses::<2>().join(",");
     let file_addresses = free_addresses::<2>().join(",");
-    let start = |id: &str| {
-        let args = [id, &raft_addresses, &file_addresses];
-        Process::interactive(child("files").args(args).current_dir(&directory).stderr(Stdio::piped()))
-    };
-    let [mut one, _two] = ["1", "2"].map(start);
+    let start = |id: &str| start_files(directory.path(), &[id, &raft_addresses, &file_addresses]);
+    let mut one = start_files(directory.path(), &["1", &raft_addresses, &file_addresses, "new"]);
+    let _two = start("2");
     for nth in 0..40 {
         retry(&one, &format!("{nth:0>500}"), "appended");
     }
@@ -551,7 +607,7 @@ fn unstored_file() {
     fs::create_dir_all(directory.path().join("files-1/0")).unwrap();
     let [raft_address] = free_udp_addresses();
     let [file_address] = free_addresses();
-    let args = ["1", &raft_address, &file_address];
+    let args = ["1", &raft_address, &file_address, "new"];
     let mut node = Process::interactive(child("files").args(args).current_dir(&directory));
     retry(&node, "first", "appended");
 
@@ -568,12 +624,12 @@ fn interrupted_fetch() {
     let raft_addresses = free_udp_addresses::<3>().join(",");
     let file_addresses = free_addresses::<3>();
     let start = |id: &str, file_addresses: &[String]| {
-        let args = [id, &raft_addresses, &file_addresses.join(",")];
-        Process::interactive(child("files").args(args).current_dir(&directory))
+        start_files(directory.path(), &[id, &raft_addresses, &file_addresses.join(",")])
     };
 
-    let mut one = start("1", &file_addresses);
+    let mut one = start_files(directory.path(), &["1", &raft_addresses, &file_addresses.join(","), "new"]);
     let two = start("2", &file_addresses);
+    retry(&start("3", &file_addresses), "read", "checksum");
     for nth in 0..100 {
         retry(&one, &format!("{nth:0>500}"), "appended");
     }

@@ -24,6 +24,10 @@ impl App<Node> for Process {
     fn on_start(&mut self, answers: &mut Answers<'_, Command, ()>) {
         *self = Self::new(answers.node(), &answers.node().to_string());
         answers.submit(join());
+        // No disk is lost here, so a repeated command is rejected. A crash may have interrupted the first.
+        if answers.node() == NodeId(1) {
+            answers.submit(Second(raft::Command::NewCluster));
+        }
         answers.later(TICK, 0);
     }
 
@@ -52,7 +56,7 @@ impl Subject for Cluster {
     type Machine = Node;
     type App = Process;
 
-    /// No disk is lost, so no node needs `rejoin`. The log is short, so that nodes take snapshots.
+    /// The log is short, so that nodes take snapshots.
     fn config(&self, id: NodeId, _: &Plan, _: &Process) -> ConfigOf<Self> {
         let raft =
             Builder::new(id, [(NodeId(1), "")]).unwrap().configure(|config| config.log_bytes_max = 4_000);

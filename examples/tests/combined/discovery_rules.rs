@@ -5,16 +5,16 @@ use std::{collections::BTreeMap, time::Duration};
 use quorate_gossip as gossip;
 use quorate_machine::Either::{First, Second};
 use quorate_machine::{Lab, NodeId, Rng};
-use quorate_raft::node::{self as raft, Builder, Index, RaftNode, Role, Term};
+use quorate_raft::node::{self as raft, Builder, Change, Index, RaftNode, Role, Term, Waiting};
 use quorate_sim::{depth, harness::pick};
 
-use crate::discovery::cluster::ClusterId;
+use crate::discovery::cluster::ClusterName;
 use crate::discovery::map::{Map, Operation};
 use crate::discovery::recipe::{Command, Discovery, Event, Node};
 
 const IDS: [NodeId; 5] = [NodeId(1), NodeId(2), NodeId(3), NodeId(4), NodeId(5)];
 const FIRST_NODE: NodeId = IDS[0];
-const CLUSTER: ClusterId = ClusterId { first_node: FIRST_NODE, random: 1 };
+const CLUSTER: ClusterName = ClusterName { first_node: FIRST_NODE, random: 1 };
 pub(crate) const TICK: Duration = Duration::from_millis(250);
 
 /// What the example's driver keeps in memory.
@@ -53,7 +53,6 @@ pub(crate) fn resolve(event: &Event) -> Option<(NodeId, NodeId)> {
 struct Cluster {
     lab: Lab<Node>,
     processes: BTreeMap<NodeId, Process>,
-    last_stamp: u64,
     events: Vec<(NodeId, Event)>,
 }
 
@@ -61,7 +60,7 @@ impl Cluster {
     fn bootstrap(seed: u64, ids: &[NodeId]) -> Self {
         let mut lab = Lab::with_seed(seed);
         lab.resolve(resolve);
-        let mut cluster = Self { lab, processes: BTreeMap::new(), last_stamp: 0, events: Vec::new() };
+        let mut cluster = Self { lab, processes: BTreeMap::new(), events: Vec::new() };
         cluster.start_with(FIRST_NODE, "n1", true);
         for id in &ids[1..] {
             cluster.start(*id);
@@ -81,13 +80,11 @@ impl Cluster {
     }
 
     fn start_with(&mut self, id: NodeId, address: &str, bootstraps: bool) {
-        let mut raft = Builder::new(id, [(FIRST_NODE, "")]).unwrap();
-        if !bootstraps {
-            self.last_stamp += 1;
-            raft = raft.rejoin(self.last_stamp);
-        }
-
+        let raft = Builder::new(id, [(FIRST_NODE, "")]).unwrap();
         self.lab.start(id, (gossip::Config::new(id, address.to_owned()), raft)).unwrap();
+        if bootstraps {
+            self.lab.submit(id, Second(raft::Command::NewCluster));
+        }
         self.lab.submit(id, join());
         self.processes.insert(id, Process::new(id, address));
     }
@@ -153,6 +150,10 @@ impl Cluster {
         assert!(self.succeeds(on, Operation::Remove { id }.propose().unwrap()));
     }
 
+    fn replace(&mut self, on: NodeId, id: NodeId) {
+        assert!(self.succeeds(on, raft::Command::ChangeMembership(vec![Change::Remove { id }])));
+    }
+
     /// Returns the snapshot.
     fn compact(&mut self, id: NodeId) -> raft::Bytes {
         let request = Second(raft::Event::SnapshotNeeded { upto: self.raft(id).status().committed });
@@ -208,7 +209,6 @@ fn all_members_become_voters_despite_crashes() {
     }
 }
 
-/// Both logs are in term 1, so Raft would see no conflict.
 #[test]
 fn a_node_of_an_earlier_bootstrap_is_not_added_and_serves_no_read() {
     let [one, two, three, ..] = IDS;
@@ -218,7 +218,7 @@ fn a_node_of_an_earlier_bootstrap_is_not_added_and_serves_no_read() {
     // Two voters do not survive a lost disk, so the operator bootstraps again. Node 2 is down meanwhile.
     cluster.crash(two);
     cluster.lose_disk(one);
-    let cluster_of = move |id| if id == two { CLUSTER } else { ClusterId { random: 2, ..CLUSTER } };
+    let cluster_of = move |id| if id == two { CLUSTER } else { ClusterName { random: 2, ..CLUSTER } };
     cluster.lab.lose(move |from, to, _| cluster_of(to).admit(from, cluster_of(from)).is_err());
     cluster.start_with(one, "n1", true);
     cluster.start(three);
@@ -243,6 +243,43 @@ fn an_unresponsive_voter_stays_until_an_operator_removes_it() {
 
     cluster.remove(IDS[1], IDS[4]);
     cluster.assert_voters(&IDS[..4]);
+}
+
+#[test]
+fn a_lost_wal_is_replaced_only_on_request() {
+    let [one, two, three, ..] = IDS;
+    let mut cluster = Cluster::with_voters(&[one, two, three]);
+    let lost = cluster.raft(one).members().wal(three);
+    cluster.lose_disk(three);
+    cluster.start_with(three, "3", false);
+    cluster.run(60);
+    assert_eq!(cluster.raft(three).waiting(), Some(Waiting::Replacement));
+    assert_eq!(cluster.raft(one).members().wal(three), lost);
+
+    cluster.replace(two, three);
+    cluster.run(10);
+    cluster.assert_voters_stay(&[one, two, three]);
+    assert_eq!(cluster.raft(one).members().wal(three), Some(cluster.raft(three).identity().own.wal));
+}
+
+#[test]
+fn a_new_address_does_not_cancel_a_replacement() {
+    let [one, two, three, four, five] = IDS;
+    let mut cluster = Cluster::with_voters(&IDS);
+
+    // The remaining voters are no quorum of the new membership, so the removal waits.
+    cluster.crash(two);
+    cluster.crash(three);
+    cluster.run(2);
+    cluster.replace(one, five);
+    cluster.start_with(five, "5", false);
+    cluster.run(10);
+    assert_eq!(cluster.raft(one).members().target(), [one, two, three, four]);
+
+    cluster.start(two);
+    cluster.start(three);
+    cluster.run(20);
+    cluster.assert_voters(&IDS);
 }
 
 #[test]
@@ -291,7 +328,7 @@ fn a_leader_adds_no_node_while_it_replays_its_log() {
 fn a_node_that_leaves_stays_while_the_quorum_needs_it() {
     let [one, two, three, ..] = IDS;
     let mut cluster = Cluster::with_voters(&[one, two, three]);
-    cluster.lose_disk(three);
+    cluster.crash(three);
     cluster.remove(two, two);
     cluster.run(120);
     assert!(!cluster.may_exit(two));
@@ -401,9 +438,9 @@ fn the_log_gets_the_new_addresses_of_all_voters() {
 }
 
 #[test]
-fn the_cluster_id_and_the_snapshot_keep_their_formats() {
+fn the_cluster_name_and_the_snapshot_keep_their_formats() {
     assert_eq!(CLUSTER.to_string(), "discovery-n1-0000000000000001");
-    assert!(ClusterId::parse("discovery-n1-0000000000000001") == Some(CLUSTER));
+    assert!(ClusterName::parse("discovery-n1-0000000000000001") == Some(CLUSTER));
 
     let mut cluster = Cluster::with_voters(&IDS[..3]);
     assert!(cluster.put(FIRST_NODE, "key"));

@@ -39,6 +39,10 @@ impl Subject for Both {
         )
     }
 
+    fn first_image(&self, id: NodeId, plan: &Plan) -> quorate_sim::ImageOf<Self> {
+        (RaftCluster.first_image(id, plan), STORE.first_image(id, plan))
+    }
+
     fn app(&self, _: NodeId, _: &Plan) {}
 
     fn command(&self, k: u64, rng: &mut Rng) -> CommandOf<Self> {
@@ -115,6 +119,9 @@ fn a_power_failure_loses_no_acknowledged_write_of_either_half() {
         for id in IDS {
             lab.delay_disk(id, Duration::from_millis(1 + rng.below(30)));
         }
+        restart_all(&mut lab);
+        lab.submit(IDS[0], First(raft::Command::NewCluster));
+        lab.run(Duration::from_secs(1));
 
         let mut keys = BTreeMap::new();
         let mut proposed = Vec::new();

@@ -11,6 +11,7 @@ use std::{
     time::Duration,
 };
 
+use quorate_raft::Waiting;
 use quorate_sim::{
     harness::{Process, child},
     ports::free_addresses,
@@ -97,7 +98,18 @@ pub(crate) fn a_disk_is_lost() {
     fs::remove_dir_all(cluster.path(3)).unwrap();
 
     cluster.start(3);
-    cluster.write_until_logged(3, "rejoining");
+    cluster.write_until_logged(3, &Waiting::Replacement.to_string());
+
+    // The leader sends snapshots for the lost WAL, which must start no fetch.
+    cluster.overflow_log();
+    assert!(!cluster.node(3).output().contains("fetching"), "{}", cluster.node(3).output());
+
+    cluster.write_until("node 3 is removed", |cluster| {
+        cluster.node(1).ask("remove 3");
+        cluster.node(1).output().contains("the voters are [n1, n2]")
+    });
+    let add = format!("add 3 {}", cluster.address(3));
+    cluster.write_until("node 3 is added", |cluster| cluster.node(1).ask(&add) == "add: ok");
     cluster.write_until_logged(3, REPLACED);
     cluster.finish();
 }
@@ -220,7 +232,7 @@ pub(crate) fn a_node_does_not_start_with_the_wrong_files() {
     cluster.overflow_log();
     cluster.write_until_logged(3, "compacted the log");
     cluster.kill(3);
-    assert_rejected(&cluster, "new", 3, "restart a node with `start`");
+    assert_rejected(&cluster, "new", 3, "start this node without `new`");
 
     let own = cluster.path(3);
     let other = cluster.path(4);
@@ -264,24 +276,23 @@ pub(crate) fn a_leader_with_the_database_of_an_earlier_cluster_stops() {
     assert!(node.output().contains("the database is ahead of the leader's log"), "{}", node.output());
 }
 
-/// A new ext4 volume has the directory `lost+found`.
-pub(crate) fn a_new_volume_counts_as_empty() {
+pub(crate) fn only_new_creates_a_cluster_and_only_once() {
     let directory = tempfile::tempdir().unwrap();
-    fs::create_dir(directory.path().join("lost+found")).unwrap();
     let [address] = free_addresses();
-    let new = || {
-        let mut command = child("raft_sqlite");
-        command.args(["new", ".", "1", &address, &address]).current_dir(&directory);
-        command
+    let start = |mode| {
+        Process::server(
+            child("raft_sqlite").args([mode, ".", "1", &address, &address]).current_dir(&directory),
+        )
+        .0
     };
 
-    let (node, _) = Process::server(&mut new());
-    assert_eq!(node.ask("put key value"), "key: ok");
-    drop(node);
+    start("start").wait_for("The argument `new` submits NewCluster");
+    assert_eq!(start("new").ask("put key value"), "key: ok");
 
-    let mut again = Process::start(new());
+    let mut again = start("new");
     assert!(!again.wait().success());
-    assert!(again.output().contains("it is not empty"), "{}", again.output());
+    assert!(again.output().contains("the cluster exists already"), "{}", again.output());
+    assert_eq!(start("start").ask("get key"), "key = value");
 }
 
 pub(crate) fn invalid_arguments_leave_no_directory() {

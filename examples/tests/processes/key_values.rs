@@ -1,7 +1,8 @@
 //! The example `redb_kv`, with nodes that are killed.
 
-use std::{path::Path, time::Duration};
+use std::{path::Path, process::Stdio, time::Duration};
 
+use quorate_service::Waiting;
 use quorate_sim::{
     harness::{Process, child, eventually},
     ports::free_addresses,
@@ -47,19 +48,42 @@ pub(crate) fn a_lost_disk_starts_no_cluster() {
     let directory = tempfile::tempdir().unwrap();
     let data = directory.path().join("data");
     let [address] = free_addresses();
-    let start = |mode: &str| {
+    let command = |mode: &str| {
         let mut command = child("key values");
         command.args([&FAST.to_string(), mode]).arg(&data).args(["1", &format!("1={address}")]);
-        Process::server(&mut command).0
+        command
     };
+    let start = |mode| Process::server(&mut command(mode)).0;
     assert_eq!(start("new").ask("put name Ada"), "ok");
     assert_eq!(start("start").ask("get name"), "Ada");
+
+    let again = command("new").stdin(Stdio::null()).output().unwrap();
+    assert!(String::from_utf8_lossy(&again.stderr).contains("restart a node with `start`"), "{again:?}");
 
     std::fs::remove_dir_all(&data).unwrap();
     for _ in 0..2 {
         let node = start("start");
-        eventually("the node waits", || node.ask("ready").contains("empty data directory").then_some(()));
+        let waiting = Waiting::NewCluster.to_string();
+        eventually("the node waits", || node.ask("ready").contains(&waiting).then_some(()));
     }
+}
+
+pub(crate) fn a_lost_disk_is_replaced() {
+    let directory = tempfile::tempdir().unwrap();
+    let cluster = Cluster::new(directory.path());
+    let [one, two, three] = cluster.create();
+    assert_eq!(three.ask("put name Ada"), "ok");
+
+    drop(three);
+    std::fs::remove_dir_all(directory.path().join("3")).unwrap();
+    let three = cluster.start("start", 2, FAST);
+    let waiting = Waiting::Replacement.to_string();
+    eventually("the node waits", || three.ask("ready").contains(&waiting).then_some(()));
+
+    let replace = format!("replace 3 {}", cluster.addresses[2]);
+    eventually("the leader replaces it", || [&one, &two].into_iter().find(|node| node.ask(&replace) == "ok"));
+    drop(one);
+    assert_eq!(three.ask("get name"), "Ada");
 }
 
 /// Each node runs its lines one after another, and retries them.
@@ -68,7 +92,7 @@ pub(crate) fn a_burst_succeeds() {
 
     let directory = tempfile::tempdir().unwrap();
     let cluster = Cluster::new(directory.path());
-    let nodes = [0, 1, 2].map(|place| cluster.start("new", place, FAST));
+    let nodes = cluster.create();
     let writers = nodes.iter().cycle().take(WRITES);
     for node in writers.clone() {
         node.send("increment count");
@@ -88,7 +112,7 @@ pub(crate) fn every_write_is_applied_once(kills: u32) {
     let cluster = Cluster::with_tls(directory.path());
     // A member that lags during the load needs a stream, so the rate limit is lowered only once all have the
     // rows.
-    let nodes = [0, 1, 2].map(|place| cluster.start("new", place, FAST));
+    let nodes = cluster.create();
     assert_ne!(metric(&nodes[0], "quorate_certificate_expiry_timestamp_seconds"), 0);
     assert_eq!(nodes[0].ask("load row 1"), "ok");
     for node in &nodes {
@@ -99,7 +123,7 @@ pub(crate) fn every_write_is_applied_once(kills: u32) {
     for node in nodes {
         node.finish();
     }
-    let mut nodes = Vec::from([0, 1, 2].map(|place| cluster.start("new", place, SLOW)));
+    let mut nodes = Vec::from([0, 1, 2].map(|place| cluster.start("start", place, SLOW)));
     assert!(nodes[2].ask("increment name").starts_with("error: the value is not a number"));
     nodes[2].send(b"put name M\xfcller");
     assert_eq!(nodes[2].line(), "error: the line is not UTF-8");
@@ -114,7 +138,7 @@ pub(crate) fn every_write_is_applied_once(kills: u32) {
         type_increments(&nodes[writer]);
         expect_counts(&nodes[writer], &mut count, 3);
         drop(nodes.remove(leader));
-        nodes.insert(leader, cluster.start("new", leader, SLOW));
+        nodes.insert(leader, cluster.start("start", leader, SLOW));
         expect_counts(&nodes[writer], &mut count, INCREMENTS - 3);
         assert_eq!(nodes[leader].ask("get count"), count.to_string());
     }
@@ -139,7 +163,7 @@ pub(crate) fn every_write_is_applied_once(kills: u32) {
     count += nodes[0].lines().count() as u64;
     drop(nodes);
 
-    let mut nodes = Vec::from([0, 1, 2].map(|place| cluster.start("new", place, FAST)));
+    let mut nodes = Vec::from([0, 1, 2].map(|place| cluster.start("start", place, FAST)));
     let found = nodes[0].ask("increment count").parse::<u64>().unwrap() - 1;
     // One increment may have been applied and not yet acknowledged.
     assert!([count, count + 1].contains(&found), "{count} increments were acknowledged, {found} applied");
@@ -172,7 +196,7 @@ fn a_new_cluster_starts_from(backup: &Path, checksum: &str, mut count: u64) {
     // The first node is killed and restarted right after its restore.
     drop(cluster.start(&restore, 0, FAST));
     let nodes =
-        [("new", 0), (&restore, 1), (&restore, 2)].map(|(mode, place)| cluster.start(mode, place, FAST));
+        [("start", 0), (&restore, 1), (&restore, 2)].map(|(mode, place)| cluster.start(mode, place, FAST));
     for node in &nodes {
         assert_eq!(node.ask("checksum"), checksum);
     }
@@ -208,6 +232,15 @@ impl<'a> Cluster<'a> {
     fn with_tls(directory: &'a Path) -> Self {
         crate::certificates::issue(directory, "redb-kv", 4);
         Self { has_tls: true, ..Self::new(directory) }
+    }
+
+    /// Returns once all initial members belong to the cluster.
+    fn create(&self) -> [Process; 3] {
+        let nodes = [self.start("new", 0, FAST), self.start("start", 1, FAST), self.start("start", 2, FAST)];
+        for node in &nodes {
+            eventually("a read", || (node.ask("get nothing") == "not found").then_some(()));
+        }
+        nodes
     }
 
     /// Starts the node with the id `place + 1`.

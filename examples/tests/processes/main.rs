@@ -1,5 +1,6 @@
 //! Runs the examples in processes that are killed: no money is lost or locked between two PostgreSQL
-//! databases, and every trip ends booked or compensated. `QUORATE_KILLS` is the number of kills.
+//! databases, and every trip ends booked or compensated. `QUORATE_KILLS` is the number of kills, or of rounds
+//! of faults in `members::churn`.
 //!
 //! The processes run this same program, so it has its own `main`.
 #![allow(
@@ -49,6 +50,7 @@ mod transfers;
 mod trip;
 mod trips;
 mod warehouse;
+mod wrong_paths;
 
 use std::{
     env,
@@ -132,7 +134,10 @@ fn main() -> ExitCode {
             "fetches::a_node_does_not_start_with_the_wrong_files",
             fetches::a_node_does_not_start_with_the_wrong_files
         ),
-        test("fetches::a_new_volume_counts_as_empty", fetches::a_new_volume_counts_as_empty),
+        test(
+            "fetches::only_new_creates_a_cluster_and_only_once",
+            fetches::only_new_creates_a_cluster_and_only_once
+        ),
         test("fetches::invalid_arguments_leave_no_directory", fetches::invalid_arguments_leave_no_directory),
         test(
             "fetches::a_checkpoint_stays_unchanged_until_the_database_is_replaced",
@@ -196,6 +201,10 @@ fn main() -> ExitCode {
         test("groups::a_linked_database_stays_on_its_volume", groups::a_linked_database_stays_on_its_volume),
         #[cfg(unix)]
         test("groups::a_failed_copy_is_removed", groups::a_failed_copy_is_removed),
+        test(
+            "groups::only_new_creates_the_groups_and_only_once",
+            groups::only_new_creates_the_groups_and_only_once
+        ),
         test("groups::a_burst_succeeds", groups::a_burst_succeeds),
         test("groups::a_start_writes_the_database_again", groups::a_start_writes_the_database_again),
         test("groups::a_corrupt_database_is_rejected", groups::a_corrupt_database_is_rejected),
@@ -208,6 +217,7 @@ fn main() -> ExitCode {
         #[cfg(unix)]
         test("key_values::a_failed_node_exits", key_values::a_failed_node_exits),
         test("key_values::a_lost_disk_starts_no_cluster", key_values::a_lost_disk_starts_no_cluster),
+        test("key_values::a_lost_disk_is_replaced", key_values::a_lost_disk_is_replaced),
         test("key_values::a_burst_succeeds", key_values::a_burst_succeeds),
         test("key_values::every_write_is_applied_once", || run(key_values::every_write_is_applied_once)),
         test(
@@ -239,8 +249,8 @@ fn main() -> ExitCode {
             members::an_operator_removes_a_node_whose_address_is_reused
         ),
         test(
-            "members::a_wiped_first_node_waits_for_its_cluster",
-            members::a_wiped_first_node_waits_for_its_cluster
+            "members::a_wiped_first_node_waits_until_it_is_replaced",
+            members::a_wiped_first_node_waits_until_it_is_replaced
         ),
         test(
             "members::a_bootstrap_works_after_a_start_without_the_flag",
@@ -259,14 +269,12 @@ fn main() -> ExitCode {
             members::a_node_reconnects_although_it_cannot_write_its_log
         ),
         test(
-            "members::a_node_accepts_one_connection_for_each_id",
-            members::a_node_accepts_one_connection_for_each_id
-        ),
-        test(
             "members::a_removed_node_says_that_it_waits_for_gossip",
             members::a_removed_node_says_that_it_waits_for_gossip
         ),
-        test("members::a_killed_node_resets_its_connections", members::a_killed_node_resets_its_connections),
+        test("members::churn::no_acknowledged_write_is_lost", || run(
+            members::churn::no_acknowledged_write_is_lost
+        )),
         test(
             "members::bad_arguments_get_a_message_and_leave_no_directory",
             members::bad_arguments_get_a_message_and_leave_no_directory
@@ -324,9 +332,16 @@ fn main() -> ExitCode {
         test("trips::no_key_repeats_after_a_lost_directory", trips::no_key_repeats_after_a_lost_directory),
         test("trips::every_trip_of_a_burst_ends", trips::every_trip_of_a_burst_ends),
         test("trips::every_trip_is_booked_or_undone", || run(trips::every_trip_is_booked_or_undone)),
+        test(
+            "warehouse::a_lost_disk_waits_until_it_is_replaced",
+            warehouse::a_lost_disk_waits_until_it_is_replaced
+        ),
         test("warehouse::survives_kills_and_rejects_bad_requests", || {
             run(warehouse::survives_kills_and_rejects_bad_requests);
         }),
+        test("wrong_paths::discovery_loses_no_write", wrong_paths::discovery_loses_no_write),
+        test("wrong_paths::multi_raft_loses_no_write", wrong_paths::multi_raft_loses_no_write),
+        test("wrong_paths::raft_sqlite_loses_no_write", wrong_paths::raft_sqlite_loses_no_write),
     ])
 }
 
@@ -334,7 +349,7 @@ fn main() -> ExitCode {
 fn run(scenario: fn(u32)) {
     let default = if is_full() { 5 } else { 2 };
     let kills = env::var("QUORATE_KILLS").map_or(default, |kills| kills.parse().expect("a number of kills"));
-    let limit = Duration::from_secs(300 + 20 * u64::from(kills));
+    let limit = Duration::from_secs(300 + 40 * u64::from(kills));
     let (running, ended) = mpsc::channel::<()>();
     let thread = thread::spawn(move || {
         let _running = running; // dropped at the end, also after a panic

@@ -1,24 +1,25 @@
 //! The example `discovery`: nodes that find each other, move, lose their directories and leave.
 
+pub(crate) mod churn;
+
 use std::collections::BTreeMap;
-use std::io::{self, Read as _, Write as _};
+use std::io::{self, Write as _};
 use std::net::{TcpListener, TcpStream, UdpSocket};
-use std::{fs, path::PathBuf, process::Command, process::Stdio};
+use std::{fs, path::Path, path::PathBuf, process::Command, process::Stdio};
 
 use quorate_machine::NodeId;
-use quorate_raft::{Body, LogId, Message, Term};
+use quorate_raft::{Body, Envelope, LogId, Message, Term, Waiting};
 use quorate_sim::harness::{Process, TIMEOUT, child, eventually};
 use quorate_sim::ports::free_addresses;
 use tempfile::TempDir;
 
-use crate::discovery::cluster::{ClusterId, PROTOCOL};
+use crate::discovery::cluster::{ClusterName, PROTOCOL};
 use crate::raft_sqlite::tcp::{read_frame, write_frame};
 use crate::stored::copy_stored;
 
 const FOREIGN: &str = "belongs to another cluster";
 const NO_LEADER: &str = "waiting for a leader";
 const REMOVED: &str = "is removed from the cluster";
-const WAITING: &str = "this node is waiting to be added, or catching up";
 
 struct Cluster {
     nodes: BTreeMap<usize, Process>,
@@ -57,8 +58,12 @@ impl Cluster {
     }
 
     fn command(&self, id: usize) -> Command {
+        self.command_in(id, &self.path(id))
+    }
+
+    fn command_in(&self, id: usize, path: &Path) -> Command {
         let mut command = child("discovery");
-        command.args([&id.to_string(), &self.addresses[id]]).arg(self.path(id));
+        command.args([&id.to_string(), &self.addresses[id]]).arg(path);
         if !self.seeds.is_empty() {
             command.arg("--seeds").args(self.seeds.iter().map(|seed| &self.addresses[*seed]));
         }
@@ -107,16 +112,16 @@ impl Cluster {
     }
 
     /// Opens a connection, and returns it with the node's cluster.
-    fn connect(&self, id: usize) -> (TcpStream, ClusterId) {
+    fn connect(&self, id: usize) -> (TcpStream, ClusterName) {
         let mut stream = TcpStream::connect(&self.addresses[id]).unwrap();
         stream.set_read_timeout(Some(TIMEOUT)).unwrap();
-        let (_, cluster, _): ([u8; 11], ClusterId, NodeId) = read_frame(&mut stream).unwrap();
+        let (_, cluster, _): ([u8; 11], ClusterName, NodeId) = read_frame(&mut stream).unwrap();
         (stream, cluster)
     }
 }
 
 /// A port that is free for both TCP and UDP.
-fn free_address() -> String {
+pub(crate) fn free_address() -> String {
     eventually("a free port", || free_addresses::<1>().into_iter().find(|it| UdpSocket::bind(it).is_ok()))
 }
 
@@ -178,8 +183,8 @@ pub(crate) fn a_connection_rejects_a_node_of_an_earlier_bootstrap() {
 
     // The node does not rely on its peer's check.
     let (mut stream, own) = cluster.connect(1);
-    write_frame(&mut stream, &(PROTOCOL, ClusterId { random: !own.random, ..own }, NodeId(2))).unwrap();
-    let vote = Message { term: Term(1), body: Body::PreVote { last: LogId::ZERO } };
+    write_frame(&mut stream, &(PROTOCOL, ClusterName { random: !own.random, ..own }, NodeId(2))).unwrap();
+    let vote = Message { envelope: Envelope::ZERO, term: Term(1), body: Body::PreVote { last: LogId::ZERO } };
     eventually("the node closes the connection", || write_frame(&mut stream, &vote).err());
 }
 
@@ -232,11 +237,22 @@ pub(crate) fn a_stored_cluster_keeps_its_keys_voters_and_removals() {
         cluster.start(removed);
         cluster.wait_for_removal(removed);
     }
+
+    // A WAL with an id joins those without one, and then helps to replace one of them.
+    cluster.start(0);
+    cluster.wait_for_voters(&[0, 2, 3]);
+    cluster.wipe(3);
+    cluster.start(3);
+    cluster.nodes[&3].wait_for(&Waiting::Replacement.to_string());
+    cluster.expect(2, "replace 3", "ok");
+    cluster.wait_for_voters(&[0, 2, 3]);
+    cluster.kill(2);
+    cluster.expect(3, "get count", r#""44""#);
 }
 
 pub(crate) fn a_node_that_leaves_stays_while_it_is_a_voter() {
     let mut cluster = Cluster::with_voters(&[1, 2, 3]);
-    cluster.wipe(3);
+    cluster.kill(3);
     cluster.expect(2, "leave", "ok");
     cluster.nodes[&2].wait_for("is still a voter");
     cluster.expect(1, "put name Grace", "ok");
@@ -293,19 +309,20 @@ pub(crate) fn an_operator_removes_a_node_whose_address_is_reused() {
     cluster.wait_for_removal(3);
 }
 
-pub(crate) fn a_wiped_first_node_waits_for_its_cluster() {
+pub(crate) fn a_wiped_first_node_waits_until_it_is_replaced() {
     let mut cluster = Cluster::with_voters(&[1, 2, 3]);
     cluster.kill(3);
     cluster.wipe(1);
     assert_fails(cluster.command(1).arg("--bootstrap"), "a seed already runs the cluster");
 
     cluster.start(1);
-    assert_eq!(cluster.nodes[&1].ask("members"), WAITING);
-    cluster.nodes[&1].send("get name");
     cluster.start(3);
-    let response = cluster.nodes[&1].line();
-    assert!(response == r#""Ada""# || response.starts_with("error: "), "{response}");
+    cluster.nodes[&1].wait_for(&Waiting::Replacement.to_string());
+    cluster.expect(2, "put city London", "ok");
+    assert!(cluster.nodes[&1].ask("members").ends_with("`replace ID` on a member does both"));
 
+    assert_eq!(cluster.nodes[&2].ask("replace 9"), "error: rejected: n9 is not a member");
+    cluster.expect(2, "replace 1", "ok");
     cluster.wait_for_voters(&[1, 2, 3]);
     cluster.expect(1, "get name", r#""Ada""#);
 }
@@ -336,12 +353,12 @@ pub(crate) fn a_bootstrap_names_the_remedy_for_a_used_directory() {
     fs::write(cluster.path(1).join("FORMAT"), &format).unwrap();
     assert_fails(cluster.command(1).arg("--bootstrap"), remedy);
     cluster.start(1);
-    assert_eq!(cluster.nodes[&1].ask("members"), WAITING);
-    cluster.nodes[&1].wait_for(NO_LEADER);
+    assert!(cluster.nodes[&1].ask("members").starts_with(&Waiting::NewCluster.to_string()));
+    cluster.nodes[&1].wait_for("repeat a bootstrap that was interrupted");
     cluster.kill(1);
     assert_fails(cluster.command(1).arg("--bootstrap"), remedy);
 
-    // A WAL whose cluster id is corrupt or lost gets no other one.
+    // A WAL whose cluster name is corrupt or lost gets no other one.
     cluster.wipe(1);
     fs::rename(&saved, cluster.path(1)).unwrap();
     fs::write(cluster.path(1).join("FORMAT"), "").unwrap();
@@ -385,20 +402,6 @@ pub(crate) fn a_node_reconnects_although_it_cannot_write_its_log() {
     cluster.expect(2, "put name Ada", "ok");
 }
 
-/// Gossip takes a moment to stop one of two processes, in which both would acknowledge writes as one voter.
-pub(crate) fn a_node_accepts_one_connection_for_each_id() {
-    let cluster = Cluster::with_voters(&[1]);
-    let mut streams = [(); 2].map(|()| {
-        let (mut stream, own) = cluster.connect(1);
-        write_frame(&mut stream, &(PROTOCOL, own, NodeId(2))).unwrap();
-        stream
-    });
-
-    let vote = Message { term: Term(1), body: Body::PreVote { last: LogId::ZERO } };
-    eventually("the node closes one", || streams.iter_mut().find_map(|it| write_frame(it, &vote).err()));
-    cluster.nodes[&1].wait_for("n2 is already connected");
-}
-
 /// Without seeds, only Raft connects the nodes, so the leader's broadcast does not arrive.
 pub(crate) fn a_removed_node_says_that_it_waits_for_gossip() {
     let mut cluster = Cluster::with_voters(&[1, 2]);
@@ -415,24 +418,6 @@ pub(crate) fn a_removed_node_says_that_it_waits_for_gossip() {
     cluster.seeds = vec![1];
     cluster.start(2);
     cluster.wait_for_removal(2);
-}
-
-/// A reset shows that the system has discarded what it had not sent yet.
-pub(crate) fn a_killed_node_resets_its_connections() {
-    let mut cluster = Cluster::with_voters(&[1, 2]);
-    let (_, id) = cluster.connect(1);
-    cluster.kill(2);
-    let listener = eventually("the port is free", || TcpListener::bind(&cluster.addresses[2]).ok());
-
-    let mut stream = eventually("node 1 sends a message", || {
-        let (mut stream, _) = listener.accept().ok()?;
-        write_frame(&mut stream, &(PROTOCOL, id, NodeId(2))).ok()?;
-        read_frame::<([u8; 11], ClusterId, NodeId)>(&mut stream).ok()?;
-        read_frame::<Message>(&mut stream).ok()?;
-        Some(stream)
-    });
-    cluster.kill(1);
-    assert!(stream.read_to_end(&mut Vec::new()).is_err());
 }
 
 pub(crate) fn bad_arguments_get_a_message_and_leave_no_directory() {

@@ -8,8 +8,9 @@ use std::{
     thread,
 };
 
+use quorate_service::Waiting;
 use quorate_sim::{
-    harness::{Process, child},
+    harness::{Process, child, eventually},
     ports::free_addresses,
 };
 use serde_json::{Value, json};
@@ -29,7 +30,7 @@ pub(crate) async fn run_node(arguments: &[&str]) {
 
 pub(crate) fn survives_kills_and_rejects_bad_requests(_kills: u32) {
     let cluster = Cluster::new();
-    let mut nodes = [1, 2, 3].map(|id| Some(cluster.start("start", id)));
+    let mut nodes = [("new", 1), ("start", 2), ("start", 3)].map(|(mode, id)| Some(cluster.start(mode, id)));
     rejects_invalid_commands(&cluster);
     rejects_a_peer_without_the_secret(&cluster);
     let old_token = sell_out_and_await_restock(&cluster, "nut");
@@ -64,6 +65,29 @@ pub(crate) fn survives_kills_and_rejects_bad_requests(_kills: u32) {
     let _joined = cluster.start("join", 4);
     joins_by_a_snapshot_with_a_gapless_feed(&cluster);
     println!("sqlite: {WRITES} writes were applied once each, and node 4 has joined by a snapshot.");
+}
+
+pub(crate) fn a_lost_disk_waits_until_it_is_replaced() {
+    let cluster = Cluster::new();
+    let [one, _two, three] =
+        [("new", 1), ("start", 2), ("start", 3)].map(|(mode, id)| cluster.start(mode, id));
+    assert_eq!(cluster.write(3, &json!({ "adjust": { "item": "bolt", "by": 5 } })), (200, json!(5)));
+
+    drop(three);
+    fs::remove_dir_all(cluster.directory.path().join("quorate-data/sqlite-3")).unwrap();
+    let _three = cluster.start("start", 3);
+    eventually("node 3 says why it waits", || {
+        let (status, body) = cluster.send(3, "GET /ready", &Value::Null).ok()?;
+        assert_eq!(status, 503);
+        body["error"].as_str()?.contains(&Waiting::Replacement.to_string()).then_some(())
+    });
+
+    assert_eq!(cluster.retry(1, "PUT /members/3/disk", &json!(cluster.addresses[2])), (200, Value::Null));
+    drop(one);
+    let count = eventually("node 3 serves a read", || {
+        cluster.send(3, "GET /stock/bolt", &Value::Null).ok().filter(|(status, _)| *status != 503)
+    });
+    assert_eq!(count, (200, json!(5)));
 }
 
 fn rejects_invalid_commands(cluster: &Cluster) {

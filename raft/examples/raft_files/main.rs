@@ -1,19 +1,20 @@
 //! A replicated list of lines that may be too large for memory. The lines are in files, a snapshot is a small
-//! manifest of those, and a node fetches the files that it lacks when it restores one. In three terminals, for
-//! the ids 1 to 3:
+//! manifest of those, and a node fetches the files that it lacks when it restores one. In three terminals:
 //!
 //! ```text
 //! NODES=127.0.0.1:7001,127.0.0.1:7002,127.0.0.1:7003
-//! cargo run --example raft_files 1 $NODES $NODES
+//! cargo run --example raft_files 1 $NODES $NODES new
+//! cargo run --example raft_files 2 $NODES $NODES
+//! cargo run --example raft_files 3 $NODES $NODES
 //! ```
 //!
 //! The arguments are the node's id, and the addresses of the nodes 1, 2, 3: first for Raft (UDP), then for
-//! files (TCP). The first list identifies the cluster, so it never changes. Type a line to append it, or `read`
-//! for a checksum of all lines. The node's data is `files-ID` and `files-ID.wal`.
+//! files (TCP). The first list names the cluster, so it never changes. `new` creates the cluster, so only one node's
+//! first start has it. Type a line to append it, or `read` for a checksum of all lines.
 //!
-//! Restart a node with `rejoin` as a last argument. Without that, a node that has lost its data votes as if it
-//! were new, and acknowledged writes can be lost. After such a loss, wait until no datagram of the old process can
-//! still arrive. Nothing is authenticated, so this is for a trusted network.
+//! The node's data is `files-ID` and its write-ahead log (WAL), `files-ID.wal`. Without its WAL, it waits and says why.
+//! If that file is lost, type `remove ID` on another node, and `add ID` once that has printed the new voters. Nothing
+//! is authenticated, so this is for a trusted network.
 //!
 //! The event loop writes, reads and fetches the files itself, so a `read` of a large state can cost the leadership.
 //! An unreachable peer is not logged, and `driver/mod.rs` says what else can stall the loop.
@@ -30,24 +31,27 @@ mod udp;
 
 use std::{net::TcpListener, thread};
 
-use quorate_raft::node::{Command, Event, NodeId};
+use quorate_raft::node::{Change, Command, Event, NodeId};
 
 use self::driver::{Driver, Output, Result};
 use self::{files::Files, lines::Lines};
 
-const USAGE: &str = "usage: raft_files ID RAFT_ADDRESSES FILE_ADDRESSES [rejoin]";
+const USAGE: &str = "usage: raft_files ID RAFT_ADDRESSES FILE_ADDRESSES [new]";
 
 pub(crate) fn main() -> Result<()> {
     let args: Vec<String> = std::env::args().collect();
-    let (id, raft_addresses, file_addresses, rejoin) = match &args[..] {
+    let (id, raft_addresses, file_addresses, is_new) = match &args[..] {
         [_, id, raft, files] => (id, raft, files, false),
-        [_, id, raft, files, last] if last == "rejoin" => (id, raft, files, true),
+        [_, id, raft, files, last] if last == "new" => (id, raft, files, true),
         _ => return Err(USAGE.into()),
     };
     let id: NodeId = id.parse()?;
     let listener = TcpListener::bind(address_of(id, file_addresses)?)?;
     let wal = format!("files-{}.wal", id.0);
-    let mut driver = udp::start(id, address_of(id, raft_addresses)?, raft_addresses, &wal, rejoin)?;
+    let mut driver = udp::start(id, address_of(id, raft_addresses)?, raft_addresses, &wal)?;
+    if is_new {
+        driver.submit(Command::NewCluster);
+    }
 
     let peers = numbered(file_addresses).filter(|(peer, _)| *peer != id).map(|(_, at)| at.to_owned());
     let files = Files::open(format!("files-{}", id.0).into(), peers.collect())?;
@@ -59,11 +63,26 @@ pub(crate) fn main() -> Result<()> {
             Output::Message { from, message } => driver.receive(from, message),
             Output::Event(event) => on_event(&mut driver, &mut lines, event)?,
             Output::Typed(line, permit) => {
-                let command = if line == "read" { Command::Read } else { Command::Propose(line.into()) };
-                driver.submit_typed(command, permit);
+                driver.submit_typed(parse(line, raft_addresses), permit);
             }
         }
     }
+}
+
+/// Any line that is no command is appended.
+fn parse(line: String, raft_addresses: &str) -> Command {
+    for (id, address) in numbered(raft_addresses) {
+        if line == format!("add {}", id.0) {
+            return Command::ChangeMembership(vec![Change::AddVoter {
+                id,
+                address: address.to_owned().into(),
+            }]);
+        }
+        if line == format!("remove {}", id.0) {
+            return Command::ChangeMembership(vec![Change::Remove { id }]);
+        }
+    }
+    if line == "read" { Command::Read } else { Command::Propose(line.into()) }
 }
 
 fn numbered(addresses: &str) -> impl Iterator<Item = (NodeId, &str)> {
@@ -90,6 +109,7 @@ fn on_event(driver: &mut Driver, lines: &mut Lines, event: Event) -> Result<()> 
         Event::Restore { snapshot } => lines.restore(&snapshot.parts().concat())?,
         Event::Proposed { .. } => println!("appended"),
         Event::Readable { .. } => println!("checksum {:08x}", lines.checksum()?),
+        Event::Membership(new) if !new.are_changing() => eprintln!("the voters are {:?}", new.target()),
         Event::Rejected { error, .. } => println!("rejected: {error}"),
         Event::Unknown { .. } => println!("outcome unknown"),
         _ => {}

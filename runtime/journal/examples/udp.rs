@@ -1,11 +1,11 @@
 //! Three nodes of Raft with threads and UDP. `README.md` shows how to run it. It leaves out compaction,
-//! rejoining after a lost disk, `last_ignored`, and the cluster and ids in each datagram. It sends only to fixed
-//! addresses, does not log unreachable peers, and prints on its event loop, which stalls if the output is not read.
+//! the replacement of a lost disk, `last_ignored`, and the ids in each datagram. It sends only to fixed addresses,
+//! does not log unreachable peers, and prints on its event loop, which stalls if the output is not read.
 #![allow(clippy::print_stdout, clippy::print_stderr, reason = "it answers on the terminal")]
 #![allow(clippy::disallowed_methods, reason = "it uses threads")]
 
 use std::net::{SocketAddr, UdpSocket};
-use std::{collections::BTreeMap, env, error::Error, io::BufRead as _, io::stdin, thread};
+use std::{collections::BTreeMap, env, error::Error, io::BufRead as _, io::stdin, mem, thread};
 
 use quorate_journal::{Codec as _, Folder, Identity, Inbox, Limits, NodeId, Output, Postcard, Runner, Tag};
 use quorate_raft::node::{Builder, Command, Event, RaftNode};
@@ -21,22 +21,24 @@ fn main() -> Result<(), Box<dyn Error>> {
 
 /// Appends typed lines to the log, and prints committed ones.
 pub(crate) fn run(id: NodeId, nodes: &BTreeMap<NodeId, SocketAddr>) -> Result<(), Box<dyn Error>> {
-    let founders = nodes.keys().copied().collect();
     let identity = Identity { cluster: "udp".into(), node: id };
-    let path = format!("quorate-data/udp-{id}");
-    let folder = Folder::open_for(path.as_ref(), identity, &founders)?;
+    let folder = Folder::open(format!("quorate-data/udp-{id}").as_ref(), identity)?;
 
     let members = nodes.iter().map(|(id, address)| (*id, address.to_string()));
-    let builder = Builder::new(id, members)?;
-    let builder = builder.max_message_bytes(8_000); // fits into a datagram
+    let builder = Builder::new(id, members)?.max_message_bytes(8_000); // fits into a datagram
     let mut node: Runner<RaftNode> = Runner::open(folder, builder, Limits::default())?;
 
     let socket = UdpSocket::bind(nodes.get(&id).ok_or("no such node")?)?;
     spawn_receiver(socket.try_clone()?, nodes.clone(), node.inbox());
     spawn_line_reader(node.inbox());
 
-    println!("Node {id} is running. Type a line to add it on all nodes.");
+    println!("Node {id} is running. Type /new once to create the cluster, or a line to add it.");
+    let mut waiting = None;
     while let Some(output) = node.next_output()? {
+        let before = mem::replace(&mut waiting, node.visit(|raft, _| raft.waiting()));
+        if let Some(reason) = waiting.filter(|_| waiting != before) {
+            eprintln!("{reason}");
+        }
         match output {
             Output::Send { to, message } => {
                 let mut datagram = Vec::new();
@@ -75,7 +77,8 @@ fn spawn_line_reader(inbox: Inbox<RaftNode>) {
     thread::spawn(move || {
         for (tag, line) in (1..).zip(stdin().lock().split(b'\n').map_while(Result::ok)) {
             let line = line.strip_suffix(b"\r").unwrap_or(&line).to_vec();
-            if inbox.submit(Tag(tag), Command::Propose(line.into())).is_err() {
+            let command = if line == b"/new" { Command::NewCluster } else { Command::Propose(line.into()) };
+            if inbox.submit(Tag(tag), command).is_err() {
                 return; // the runner has stopped
             }
         }

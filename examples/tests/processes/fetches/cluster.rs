@@ -54,9 +54,9 @@ impl Cluster {
             directory: tempfile::tempdir().unwrap(),
         };
 
-        for id in 1..=3 {
-            cluster.launch("new", id);
-        }
+        cluster.launch("new", 1);
+        cluster.start(2);
+        cluster.start(3);
         cluster.await_write();
         cluster
     }
