@@ -71,7 +71,6 @@ impl Member for Caller {
         let initial = choice.ids().take(choice.pick(2, [5, 2]));
         let voters = Voters::majority(initial).expect("the ids differ");
         let config = Config {
-            joins: !voters.contains(id),
             outcome_timeout: Duration::from_secs(1),
             proposal_bytes_max: 64,
             batch_bytes_max: choice.pick(3, [4_096, 400]),

@@ -11,6 +11,7 @@ mod hall;
 mod initial_voters;
 mod list;
 mod on_leader;
+mod paxos_wal_ids;
 mod persistent;
 mod primitives;
 mod rejoin;

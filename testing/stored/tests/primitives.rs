@@ -126,7 +126,7 @@ fn assert_paxos_log_continues(data: &str) {
     let mut expected = vec!["snapshot of first", "second"];
     for line in ["today", "after a restart"] {
         for &id in nodes {
-            lab.start(id, Config { joins: id != NODES[0], ..Config::new(id, initial.clone()) }).unwrap();
+            lab.start(id, Config::new(id, initial.clone())).unwrap();
         }
 
         lab.run(5 * SECOND);

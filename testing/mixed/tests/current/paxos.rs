@@ -3,7 +3,7 @@
 use quorate_machine as lab;
 use quorate_paxos::{
     Durable, NodeId, Seed, Tag, Time, Voters,
-    log::{Command, Config, Event, Image, Index, Log, Message, Role},
+    log::{Body, Command, Config, Event, Image, Index, Log, Message, Role},
 };
 
 use super::driver::{Adapter, decode};
@@ -19,7 +19,6 @@ impl Adapter for Log {
         let voters = Voters::majority((1..=settings.initial_members).map(NodeId)).unwrap();
 
         let mut config = Config::new(NodeId(start.id.0), voters);
-        config.joins = start.id.0 > settings.initial_members;
         config.applied = Index(start.applied);
         config.proposal_bytes_max = PROPOSAL_BYTES_MAX;
         config.snapshot_part_bytes_max = CHUNK_BYTES;
@@ -77,6 +76,11 @@ impl Adapter for Log {
 }
 
 pub fn describe(bytes: &[u8]) -> Description {
-    let Message { epoch, ballot, committed, body } = decode(bytes);
-    Description { header: format!("{:?}", (epoch, ballot, committed)), body: format!("{body:?}") }
+    let Message { epoch, ballot, committed, body, .. } = decode(bytes);
+    // The release has the fields of a chunk in its variant.
+    let body = match body {
+        Body::Part(chunk) => format!("{chunk:?}").replacen("Chunk", "Part", 1),
+        other => format!("{other:?}"),
+    };
+    Description { header: format!("{:?}", (epoch, ballot, committed)), body }
 }

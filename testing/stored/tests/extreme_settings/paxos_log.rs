@@ -9,7 +9,9 @@ use quorate_paxos::{
 use super::{NODES, Started, Trial, Workload, check, payload};
 
 #[derive(Default)]
-struct Cluster;
+struct Cluster {
+    is_requested: bool,
+}
 
 impl Workload for Cluster {
     type Machine = Log;
@@ -35,6 +37,10 @@ impl Workload for Cluster {
         trial.vary("log_keep_entries", &mut config.log_keep_entries);
 
         lab.start(id, config)?;
+        if !self.is_requested {
+            self.is_requested = true;
+            lab.submit(id, Command::NewCluster);
+        }
         Ok(())
     }
 
