@@ -56,7 +56,7 @@ impl Log {
             return None;
         }
         if self.named(self.config.id).is_some_and(|named| named != self.admission.own()) {
-            return Some(Waiting::OtherWal);
+            return Some(Waiting::Replacement);
         }
         self.admission.waiting(self.clock.latest(), self.has_lost_majority())
     }
@@ -131,6 +131,7 @@ impl Log {
         let admits = self.admission.on_other(now, from, envelope).is_ok();
         if !admits {
             self.counters.strangers += 1;
+            send_hello(from, self.admission.take_objection(now), out);
         }
         self.record_identity(now, out);
         admits

@@ -12,7 +12,7 @@ use super::{
     state::Registers,
 };
 use crate::shared::{
-    admission::{Hello, Misaddressed, Standing},
+    admission::{Hello, Standing},
     envelope::Envelope,
     identity::{Identity, Peer, Stage, WalId},
     waiting::Waiting,
@@ -88,13 +88,14 @@ impl Registers {
         }
 
         self.start(out);
-        let result = self.admission.on_other(self.clock.latest(), from, envelope);
+        let now = self.clock.latest();
+        let admits = self.admission.on_other(now, from, envelope).is_ok();
         self.record_identity(out);
-        if result == Err(Misaddressed::OtherCluster) {
-            // No leader sends heartbeats, so nothing else would show the sender why it gets no response.
-            self.send_hello(from, self.admission.response(Standing::Unknown), out);
+        if !admits {
+            let objection = self.admission.take_objection(now);
+            self.send_hello(from, objection, out);
         }
-        result.is_ok()
+        admits
     }
 
     #[cold]

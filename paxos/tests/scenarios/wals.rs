@@ -186,7 +186,7 @@ pub fn a_lost_wal_is_replaced_by_a_removal_and_an_addition() {
         change_disk(&mut lab, id(3), earlier);
         lab.pass(10 * ELECTION);
         assert_eq!(refusal(&mut lab, id(3), Command::Read), Some(Refusal::NotAMember));
-        assert_eq!(lab.log(id(3)).waiting(), Some(Waiting::OtherWal));
+        assert_eq!(lab.log(id(3)).waiting(), Some(Waiting::Replacement));
         assert!(!writes(&mut lab, id(2), "y"));
     }
 }

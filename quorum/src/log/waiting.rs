@@ -33,8 +33,6 @@ pub enum Waiting {
     Addition,
     /// This node's WAL is empty or has been replaced, and its cluster knows its id with another one.
     Replacement,
-    /// This node has fetched the Paxos log, which names another WAL for its id.
-    OtherWal,
     /// This node has an empty WAL, but its cluster exists, and has no membership change that could add it.
     Excluded,
     /// So many voters run without their WALs that the others are no quorum.
@@ -76,10 +74,6 @@ impl fmt::Display for Waiting {
                  check the path of the WAL",
             ),
             Self::Replacement => f.write_str(
-                "the cluster knows this node with another write-ahead log (WAL): correct the path, or, if that WAL is \
-                 lost, remove this node and add it again",
-            ),
-            Self::OtherWal => f.write_str(
                 "the cluster knows this node with another write-ahead log (WAL): correct the path, or, if that WAL is \
                  lost, remove this node and add it again",
             ),

@@ -63,7 +63,8 @@ pub fn another_wal_of_a_voter_gets_no_promise_vote_or_answer() {
 pub fn a_message_for_another_wal_is_dropped() {
     let mut lab = started();
     let envelope = Envelope { to: OTHER_WAL, ..Envelope::ZERO };
-    assert_eq!(exchange(&mut lab, 2, Message { envelope, ..message(LEADER, 0, Body::Prepare) }), []);
+    let responses = exchange(&mut lab, 2, Message { envelope, ..message(LEADER, 0, Body::Prepare) });
+    assert!(matches!(responses[..], [Body::Hello(_)]), "{responses:?}");
 }
 
 #[test]

@@ -85,7 +85,7 @@ const fn is_vote(message: &Message) -> bool {
 
 /// The cluster has the ids up to `count`.
 fn mark(log: &Log, effects: &[EffectOf<Log>], count: u64, marks: &mut Marks) {
-    if log.waiting() == Some(Waiting::OtherWal) && log.status().vote.ballot.round > 0 {
+    if log.waiting() == Some(Waiting::Replacement) && log.status().vote.ballot.round > 0 {
         marks.hit("a replaced WAL returns");
     }
 
@@ -100,4 +100,8 @@ fn mark(log: &Log, effects: &[EffectOf<Log>], count: u64, marks: &mut Marks) {
     if is_lost {
         marks.hit("a change names a WAL that is lost meanwhile");
     }
+}
+
+fn describe(leader: &Log) -> String {
+    format!("{:?}, {:?}, {:?}", leader.members(), leader.status(), leader.progress().collect::<Vec<_>>())
 }
