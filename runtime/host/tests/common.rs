@@ -1,19 +1,12 @@
 //! Hosts that run the replicated register from the examples of `quorate-machine`.
 #![allow(dead_code, unreachable_pub, reason = "each test program uses only some of these helpers")]
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    future::Future,
-    net::SocketAddr,
-    path::PathBuf,
-    sync::Arc,
-    time::Duration,
-};
+use std::{collections::BTreeMap, future::Future, net::SocketAddr, path::PathBuf, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use quorate_host::{
     Address, Application, Commands, Config, Handle, Host, Identity, Limits, Listener, Metrics, Network,
-    Recovery, RunError, Standing,
+    Recovery, RunError, Wal,
 };
 use quorate_machine::{NodeId, Tag, Time};
 use quorate_wire::{Codec, frame};
@@ -74,18 +67,7 @@ pub struct Recorder {
     /// Whether a stopping host must wait. The next event resets it.
     pub has_pending: bool,
     known_at_start: BTreeMap<NodeId, Address>,
-    pub standing: Standing,
-    pub start: Start,
-    pub voters: usize,
-}
-
-/// What the host has done with the machine at its start.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Start {
-    NotHeld,
-    Held,
-    New,
-    Rejoining(u64),
+    pub wal: Wal,
 }
 
 impl Application for Recorder {
@@ -108,20 +90,12 @@ impl Application for Recorder {
         self.has_pending
     }
 
-    fn standing(&self, _: &Register) -> Standing {
-        self.standing
+    fn wal(&self, _: &Register) -> Wal {
+        self.wal
     }
 
-    fn is_quorum(&self, _: &Register, nodes: &BTreeSet<NodeId>) -> bool {
-        nodes.len() > self.voters / 2
-    }
-
-    fn hold(&mut self, _: &mut Register) {
-        self.start = Start::Held;
-    }
-
-    fn release(&mut self, _: &mut Register, _: Time, stamp: Option<u64>) {
-        self.start = stamp.map_or(Start::New, Start::Rejoining);
+    fn lacks_members(&self, _: &Register) -> bool {
+        self.wal == Wal::Waiting
     }
 }
 
@@ -133,7 +107,7 @@ pub struct Cluster {
     /// The members that the nodes' applications know from the start.
     pub known_at_start: BTreeMap<NodeId, Address>,
     /// What the applications of nodes that start from now on say about their logs.
-    pub standing: Standing,
+    pub wal: Wal,
     listeners: BTreeMap<NodeId, Listener>,
 }
 
@@ -174,7 +148,7 @@ impl Cluster {
             addresses,
             limits: Limits::default(),
             known_at_start: BTreeMap::new(),
-            standing: Standing::Following,
+            wal: Wal::Anonymous,
             listeners,
         }
     }
@@ -238,9 +212,7 @@ impl Cluster {
             events_received: 0,
             has_pending: false,
             known_at_start,
-            standing: self.standing,
-            start: Start::NotHeld,
-            voters: self.addresses.len(),
+            wal: self.wal,
         };
         (recorder, events)
     }

@@ -3,7 +3,6 @@
 
 use std::fs;
 
-use quorate_host::Standing;
 use quorate_machine::NodeId;
 
 use crate::{
@@ -11,14 +10,14 @@ use crate::{
     site::{ALL, Launch, Site, assert_stops, launch, poll_until, receive_more_notices, stop_all},
 };
 
-/// A node without `rejoin`, in a cluster of three initial members to which two nodes were added.
-fn grown(node: u64, standing: Standing) -> Launch {
-    Launch { rejoin: false, added: vec![4, 5], ..launch(node, standing) }
+/// A node in a cluster of three initial members to which two nodes were added.
+fn grown(node: u64) -> Launch {
+    Launch { added: vec![4, 5], ..launch(node) }
 }
 
-/// Starts these nodes with entries, and waits until all have met.
+/// Starts these nodes, and waits until all have met.
 async fn start_together(site: &mut Site, ids: &[u64]) -> Vec<Node> {
-    let nodes: Vec<Node> = ids.iter().map(|id| site.start(grown(*id, Standing::Following))).collect();
+    let nodes: Vec<Node> = ids.iter().map(|id| site.start(grown(*id))).collect();
     for (id, node) in ids.iter().zip(&nodes) {
         let has_met_all = || ids.iter().all(|peer| peer == id || node.handle.has_met(NodeId(*peer)));
         poll_until("all peers", async || has_met_all()).await;
@@ -52,13 +51,13 @@ pub(crate) async fn an_added_node_with_a_directory_of_an_earlier_cluster_stops_n
     fs::rename(earlier.cluster.data(4), site.cluster.data(4)).unwrap();
 
     // No other member is there to vouch for it.
-    let member = site.start(grown(2, Standing::Following));
-    let leftover = site.start(grown(4, Standing::Following));
+    let member = site.start(grown(2));
+    let leftover = site.start(grown(4));
     assert_rejects_the_fourth(&member).await;
     leftover.stop().await;
 
     site.set_aside(4);
-    let fourth = site.start(grown(4, Standing::Blank));
+    let fourth = site.start(grown(4));
     let is_rejected = || member.metrics.refused_stale() > 0;
     poll_until("the new directory", async || member.handle.has_met(NodeId(4)) || is_rejected()).await;
     assert!(!is_rejected());
@@ -71,9 +70,9 @@ async fn a_leftover_does_not_stop_a_cluster_of_one_node() {
     let mut site = Site::new(5);
     fs::rename(earlier.cluster.data(4), site.cluster.data(4)).unwrap();
 
-    let only = site.start(Launch { initial_members: vec![1], ..grown(1, Standing::Leading) });
+    let only = site.start(Launch { initial_members: vec![1], ..grown(1) });
     fs::copy(site.cluster.data(1).join("CLUSTER"), site.cluster.data(4).join("CLUSTER")).unwrap();
-    let leftover = site.start(grown(4, Standing::Following));
+    let leftover = site.start(grown(4));
     assert_rejects_the_fourth(&only).await;
     stop_all([only, leftover]).await;
 }
@@ -84,8 +83,8 @@ pub(crate) async fn a_member_that_is_given_a_directory_of_an_earlier_cluster_sto
     let mut site = site_of(&ALL).await;
     site.take_directory_from(&earlier, 3);
 
-    let members = [1, 2].map(|node| site.start(grown(node, Standing::Following)));
-    assert_stops(site.start(grown(3, Standing::Following))).await;
+    let members = [1, 2].map(|node| site.start(grown(node)));
+    assert_stops(site.start(grown(3))).await;
     for member in &members {
         receive_more_notices(member).await;
     }
@@ -100,7 +99,7 @@ pub(crate) async fn initial_members_that_have_started_afresh_stop_for_the_one_wi
     }
 
     let afresh = start_together(&mut site, &[1, 2]).await;
-    let third = site.start(grown(3, Standing::Following));
+    let third = site.start(grown(3));
     for node in afresh {
         assert_stops(node).await;
     }
@@ -108,23 +107,14 @@ pub(crate) async fn initial_members_that_have_started_afresh_stop_for_the_one_wi
 }
 
 /// Node 3 has lost its directory, and has then met node 5, which had never met it. Node 4 knows the lost directory.
-async fn assert_the_lost_node_stops(met_by_fourth: &[u64], standing: Standing) {
+#[tokio::test]
+pub(crate) async fn a_node_stops_for_a_later_member_that_knows_the_same_peer() {
     let mut site = site_of(&[3, 4]).await;
-    stop_all(start_together(&mut site, met_by_fourth).await).await;
+    stop_all(start_together(&mut site, &[4, 5]).await).await;
     site.set_aside(3);
     stop_all(start_together(&mut site, &[3, 5]).await).await;
 
-    let fourth = site.start(grown(4, Standing::Following));
-    assert_stops(site.start(grown(3, standing))).await;
+    let fourth = site.start(grown(4));
+    assert_stops(site.start(grown(3))).await;
     fourth.stop().await;
-}
-
-#[tokio::test]
-pub(crate) async fn a_node_stops_for_a_later_member_that_knows_the_same_peer() {
-    assert_the_lost_node_stops(&[4, 5], Standing::Following).await;
-}
-
-#[tokio::test]
-pub(crate) async fn a_node_without_entries_stops_for_a_later_member() {
-    assert_the_lost_node_stops(&[4], Standing::Blank).await;
 }

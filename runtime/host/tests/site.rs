@@ -1,23 +1,23 @@
-//! Hosts whose data directories are lost and swapped. The tests say who leads, and the register only supplies
-//! messages.
+//! Hosts whose data directories are lost and swapped. The register only supplies messages.
 
-use std::{fs, path::PathBuf, time::Duration};
+use std::{
+    fs,
+    path::PathBuf,
+    time::{Duration, UNIX_EPOCH},
+};
 
-use quorate_host::{Listener, Network, RunError, Standing};
+use quorate_host::{Folder, Listener, Network, RunError, Wal};
 use quorate_machine::NodeId;
 use tokio::time::interval;
 
-use crate::common::{Cluster, Node, Start, loopback, soon};
+use crate::common::{Cluster, Node, loopback, soon};
 
 pub(crate) const ALL: [u64; 3] = [1, 2, 3];
-pub(crate) const FIVE: [u64; 5] = [1, 2, 3, 4, 5];
 
 /// How a node is started.
 pub(crate) struct Launch {
     pub(crate) node: u64,
-    pub(crate) standing: Standing,
-    pub(crate) rejoin: bool,
-    pub(crate) no_bootstrap: bool,
+    pub(crate) wal: Wal,
     pub(crate) initial_members: Vec<u64>,
     /// The nodes that it lists in addition to the initial members.
     pub(crate) added: Vec<u64>,
@@ -27,25 +27,15 @@ pub(crate) struct Launch {
     pub(crate) zombie: Option<PathBuf>,
 }
 
-pub(crate) fn launch(node: u64, standing: Standing) -> Launch {
+pub(crate) fn launch(node: u64) -> Launch {
     Launch {
         node,
-        standing,
-        rejoin: true,
-        no_bootstrap: false,
+        wal: Wal::Anonymous,
         initial_members: ALL.to_vec(),
         added: Vec::new(),
         unreachable: Vec::new(),
         zombie: None,
     }
-}
-
-pub(crate) fn member_of_five(node: u64, standing: Standing) -> Launch {
-    Launch { rejoin: false, initial_members: FIVE.to_vec(), ..launch(node, standing) }
-}
-
-pub(crate) fn empty_of_five(node: u64) -> Launch {
-    Launch { initial_members: FIVE.to_vec(), ..launch(node, Standing::Blank) }
 }
 
 pub(crate) struct Site {
@@ -59,41 +49,64 @@ impl Site {
         Self { cluster: Cluster::new(nodes), unresponsive: Listener::bind(loopback()).unwrap() }
     }
 
-    /// Three nodes that have bootstrapped and stopped.
+    /// Three nodes that have met and stopped.
     pub(crate) async fn bootstrapped() -> Self {
         let mut site = Self::new(3);
-        let mut nodes = ALL.map(|node| site.start(launch(node, Standing::Blank)));
-        for node in &nodes {
-            assert_eq!(wait_for_decision(node).await, Start::New);
+        let mut nodes = ALL.map(|node| site.start(launch(node)));
+        for (id, node) in ALL.into_iter().zip(&nodes) {
+            let has_met_all = || ALL.iter().all(|peer| *peer == id || node.handle.has_met(NodeId(*peer)));
+            poll_until("all peers", async || has_met_all()).await;
         }
 
         nodes[0].write(1).await;
-        for node in nodes {
-            node.handle.checkpoint().await.unwrap(); // so that each has a record
-            node.stop().await;
-        }
+        stop_all(nodes).await;
         site
     }
 
-    /// Three stopped nodes, of which these have rejoined.
+    /// Three stopped nodes, of which these have rejoined under 0.1.13.
     pub(crate) async fn after_losses(lost: &[u64]) -> Self {
         let mut site = Self::bootstrapped().await;
         for &node in lost {
             let others = [node % 3 + 1, (node + 1) % 3 + 1];
-            let leader = site.start(launch(others[0], Standing::Leading));
-            let follower = site.start(launch(others[1], Standing::Following));
-
             site.set_aside(node);
-            let rejoining = site.start(launch(node, Standing::Blank));
-            let stamp = wait_for_stamp(&rejoining).await;
+            let stamp = site.rejoin(node, others[0]);
+
+            let nodes = ALL.map(|node| site.start(launch(node)));
+            let id = site.read(node, "ID");
             for other in others {
                 site.wait_until_stamp_is_stored(other, stamp).await;
+                poll_until("the directory", async || site.read(other, "PEERS").contains(id.trim())).await;
             }
-
-            rejoining.handle.checkpoint().await.unwrap();
-            stop_all([leader, follower, rejoining]).await;
+            stop_all(nodes).await;
         }
         site
+    }
+
+    /// Gives a node the directory that 0.1.13 has after it has rejoined under this leader. Returns its stamp.
+    pub(crate) fn rejoin(&self, node: u64, leader: u64) -> u64 {
+        let config = self.cluster.config(node);
+        let initial_members = ALL.map(NodeId).into();
+        let folder = Folder::open_for(&config.data, config.identity, &initial_members).unwrap();
+
+        let stamp = u64::try_from(UNIX_EPOCH.elapsed().unwrap().as_nanos()).unwrap();
+        let own_line = format!("{node} ");
+        let mut peers = format!("{leader} {}\n", self.read(leader, "ID").trim());
+        for line in self.read(leader, "PEERS").lines().filter(|line| !line.starts_with(&own_line)) {
+            peers.extend([line, "\n"]);
+        }
+        let mut stamps = format!("lost\nown {stamp}\nnode {node} {stamp}\n");
+        for line in self.read(leader, "REJOIN").lines().filter(|line| line.starts_with("node ")) {
+            stamps.extend([line, "\n"]);
+        }
+
+        folder.write_text("CLUSTER", &self.read(leader, "CLUSTER")).unwrap();
+        folder.write_text("PEERS", &peers).unwrap();
+        folder.write_text("REJOIN", &stamps).unwrap();
+        stamp
+    }
+
+    fn read(&self, node: u64, name: &str) -> String {
+        fs::read_to_string(self.cluster.data(node).join(name)).unwrap_or_default()
     }
 
     pub(crate) fn start(&mut self, launch: Launch) -> Node {
@@ -105,13 +118,7 @@ impl Site {
             config.peers.insert(NodeId(peer), self.unresponsive.address());
         }
 
-        let mut network = Network::default()
-            .with_founders(launch.initial_members.iter().copied().map(NodeId))
-            .with_no_bootstrap(launch.no_bootstrap);
-        if launch.rejoin {
-            network = network.with_rejoin(launch.initial_members.len()).unwrap();
-        }
-
+        let network = Network::default().with_founders(launch.initial_members.iter().copied().map(NodeId));
         let listener = match launch.zombie {
             Some(data) => {
                 config.data = data;
@@ -119,12 +126,8 @@ impl Site {
             }
             None => self.cluster.listener(launch.node),
         };
-        self.cluster.standing = launch.standing;
+        self.cluster.wal = launch.wal;
         self.cluster.open_on(&network, config, listener).unwrap().start()
-    }
-
-    pub(crate) fn start_leader_and_follower(&mut self) -> [Node; 2] {
-        [self.start(launch(1, Standing::Leading)), self.start(launch(2, Standing::Following))]
     }
 
     /// Moves a node's data directory away, as if it were lost. Returns its new path.
@@ -148,8 +151,7 @@ impl Site {
 
     /// The stamps and the directory ids that a node has stored.
     pub(crate) fn stored_stamps_and_ids(&self, node: u64) -> [String; 2] {
-        let data = self.cluster.data(node);
-        ["REJOIN", "PEERS"].map(|name| fs::read_to_string(data.join(name)).unwrap_or_default())
+        ["REJOIN", "PEERS"].map(|name| self.read(node, name))
     }
 
     pub(crate) async fn wait_until_stamp_is_stored(&self, by: u64, stamp: u64) {
@@ -168,29 +170,6 @@ pub(crate) async fn poll_until(what: &str, mut holds: impl AsyncFnMut() -> bool)
         }
     };
     soon(what, polling).await;
-}
-
-pub(crate) async fn start_of(node: &Node) -> Start {
-    node.handle.inspect(|_, recorder| recorder.start).await.unwrap()
-}
-
-pub(crate) async fn wait_for_decision(node: &Node) -> Start {
-    poll_until("a decision", async || start_of(node).await != Start::Held).await;
-    start_of(node).await
-}
-
-/// Waits until the node has decided to rejoin, and returns its stamp.
-pub(crate) async fn wait_for_stamp(node: &Node) -> u64 {
-    let start = wait_for_decision(node).await;
-    let Start::Rejoining(stamp) = start else { panic!("{start:?}") };
-    stamp
-}
-
-/// Waits until the node gives this reason, and checks that it has not decided.
-pub(crate) async fn assert_waits(node: &Node, reason: &str) {
-    let is_given = || node.handle.why_rejoining().is_some_and(|why| why.contains(reason));
-    poll_until(reason, async || is_given() || start_of(node).await != Start::Held).await;
-    assert_eq!(start_of(node).await, Start::Held);
 }
 
 pub(crate) async fn receive_more_notices(node: &Node) {

@@ -1,7 +1,7 @@
 //! Persistent (on-disk) state machines, which keep their state in a database and may be larger than memory.
 //!
 //! Implement [`PersistentStateMachine`] and wrap it in [`Persistent`]. `quorate-service` runs it. To drive it
-//! yourself, call [`initialize`] before the node's first start. At each start, open an [`Applier`], recover a
+//! yourself, call [`initialize`] before the node's first start, or [`bootstrap`] for a database with data. At each start, open an [`Applier`], recover a
 //! [`Detached`](crate::detached::Detached) node with [`Applier::setup`], and pass jobs and their outcomes
 //! between the two.
 //!
@@ -47,7 +47,7 @@ pub use self::{
     error::DatabaseError,
     message::Message,
     metadata::{Metadata, Owner},
-    offline::initialize,
+    offline::{bootstrap, initialize},
     settings::Persistent,
     setup::Setup,
     spool::Spool,

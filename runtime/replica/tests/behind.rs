@@ -4,13 +4,13 @@ use core::mem;
 
 use quorate_machine::{Durable, Effect, Input, InputOf, Machine, NodeId, OutboxOf, Seed, Tag, Time};
 use quorate_quorum::Voters;
-use quorate_raft::{Body, Entries, Entry, Image, Index, LogId, Message, Payload, Role, Term};
+use quorate_raft::{Body, Entries, Entry, Envelope, Index, LogId, Message, Payload, Role, Term};
 use quorate_replica::{
     Config, Event, Failure, Seen, SnapshotReader, SnapshotWriter, StateMachine, Unreadable,
     detached::{self, Applier, Command, Detached},
 };
 
-use crate::lab::{ReadNumber, config};
+use crate::lab::{ReadNumber, config, image_without_id};
 
 /// Counts the texts that were written. A restore takes two calls, of which the first changes nothing.
 #[derive(Default)]
@@ -57,7 +57,7 @@ struct LaggingNode {
 impl LaggingNode {
     fn start(config: Config) -> Self {
         let applier = Applier::new(Count::default(), &config);
-        let node = Node::recover(config, Image::default(), Seed::from_parts(1, 0), Time::ZERO).unwrap();
+        let node = Node::recover(config, image_without_id(), Seed::from_parts(1, 0), Time::ZERO).unwrap();
         let out = OutboxOf::<Node>::new();
         let now = Time::ZERO;
         Self { node, applier, jobs: 0, out, now, sent: Vec::new(), events: Vec::new() }
@@ -94,7 +94,10 @@ impl LaggingNode {
 
     /// Receives a message of the leader.
     fn receive(&mut self, body: Body) {
-        self.step(Input::Receive { from: NodeId(3), message: Message { term: Term(1), body } });
+        self.step(Input::Receive {
+            from: NodeId(3),
+            message: Message { envelope: Envelope::ZERO, term: Term(1), body },
+        });
     }
 
     /// Runs the applier until it has no work left.

@@ -13,6 +13,7 @@ use quorate_replica::{
 
 use crate::{
     archive::SharedArchive,
+    lab::founded,
     ledger::{Ledger, Line},
 };
 
@@ -145,7 +146,8 @@ impl Cluster {
         config: fn(NodeId) -> Config,
         settings: fn(Persistent<Ledger>) -> Persistent<Ledger>,
     ) -> Self {
-        let mut lab = Lab::<Node>::with_seed(seed);
+        let initial = config(NodeId(1)).raft.voters.ids().to_vec();
+        let mut lab = founded(Lab::<Node>::with_seed(seed), &initial);
         let clock = Rc::new(Cell::new(Time::ZERO));
 
         let slow_link_to = Rc::new(Cell::new(None));
@@ -205,7 +207,7 @@ impl Cluster {
 
         let mut ledger = Persistent::new(closed.unwrap_or_default()).with_stream_timeout(STREAM_TIMEOUT);
         if is_new {
-            assert!(initialize(&mut ledger, &config, &owner)?.is_empty());
+            initialize(&mut ledger, &owner)?;
         }
         if self.never_compacts == Some(id) {
             config.raft.log_bytes_max = 1 << 30;

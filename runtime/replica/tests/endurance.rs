@@ -24,6 +24,7 @@ use crate::{
         options::{self, Options},
         read_sum, same_states, sweep,
     },
+    lab::founded_image,
     on_leader::{Settings, Sum},
 };
 
@@ -121,8 +122,8 @@ impl Server for OnLeader<Sum> {
         Box::new(|image, seed, now| Self::recover(config, image, seed, now))
     }
 
-    fn command(_: u64, _: &mut Rng) -> u64 {
-        1
+    fn command(_: u64, _: &mut Rng) -> on_leader::Command<u64> {
+        on_leader::Command::Machine(1)
     }
 
     fn outcome(event: &Self::Event) -> Option<(Tag, bool)> {
@@ -177,6 +178,10 @@ impl<S: Server> Subject for Cluster<S> {
 
     fn is_success(&self, event: &S::Event) -> bool {
         S::outcome(event).is_some_and(|(_, has_succeeded)| has_succeeded)
+    }
+
+    fn first_image(&self, id: NodeId, _: &Plan) -> Image {
+        founded_image(id, NodeSet::first(S::INITIAL_MEMBERS).iter())
     }
 
     fn are_equivalent(&self, checkpoint: &Image, records: &Image) -> bool {

@@ -2,9 +2,9 @@
 
 use std::{fmt::Debug, time::Duration};
 
-use quorate_machine::NodeId;
+use quorate_machine::{Durable, NodeId};
 use quorate_quorum::Voters;
-use quorate_raft::Image;
+use quorate_raft::{ClusterId, Identity, Image, Peer, Stage, WalId};
 use quorate_replica::{
     Command, Config, Event, Query, Replica, SnapshotReader, SnapshotWriter, StateMachine, Unreadable,
 };
@@ -84,6 +84,35 @@ impl<C: Serialize + DeserializeOwned> StateMachine for Sum<C> {
     }
 }
 
+/// The disk of node `id` in a cluster that the `initial` members have just created. It is empty on any other node.
+pub(crate) fn founded_image(id: NodeId, initial: impl IntoIterator<Item = NodeId>) -> Image {
+    let peer = |node: NodeId| Peer { node, wal: WalId(100 + node.0 % 100) };
+    let mut initial: Vec<Peer> = initial.into_iter().map(peer).collect();
+    if !initial.contains(&peer(id)) {
+        return Image::default();
+    }
+
+    initial.sort_unstable();
+    let identity = Identity { own: peer(id), stage: Stage::Admitted, cluster: ClusterId(9), initial };
+    Image { identity: Some(identity), ..Image::default() }
+}
+
+/// Gives these nodes the disks of a cluster that they have just created.
+pub(crate) fn founded<M: Durable<Image = Image>>(
+    mut lab: quorate_machine::Lab<M>,
+    initial: &[NodeId],
+) -> quorate_machine::Lab<M> {
+    for &id in initial {
+        lab.replace_disk(id, founded_image(id, initial.iter().copied()));
+    }
+    lab
+}
+
+/// A disk of 0.1.13. Its node accepts messages with [`Envelope::ZERO`](quorate_raft::Envelope::ZERO).
+pub(crate) fn image_without_id() -> Image {
+    Image { incarnation: 1, ..Image::default() }
+}
+
 pub(crate) fn config() -> Config {
     Config::new(quorate_raft::Config::new(NodeId(1), Voters::majority([NodeId(1)]).unwrap()))
 }
@@ -95,9 +124,9 @@ pub(crate) struct Lab<S: StateMachine> {
 }
 
 impl<S: StateMachine<Reply: Debug>> Lab<S> {
-    /// Starts a node with an empty disk.
+    /// Starts the only node of a new cluster.
     pub(crate) fn start(config: Config, state: S) -> Self {
-        Self::recover(config, state, Image::default(), 1)
+        Self::recover(config, state, founded_image(NodeId(1), [NodeId(1)]), 1)
     }
 
     fn recover(config: Config, state: S, image: Image, seed: u64) -> Self {

@@ -4,16 +4,16 @@ use core::time::Duration;
 
 use quorate_machine::NodeId;
 use quorate_quorum::Voters;
-use quorate_raft::{Body, Entry, Members, Message, Payload, Role};
+use quorate_raft::{Body, Entry, Envelope, Members, Message, Payload, Role};
 use quorate_replica::{Change, Command, Config, Event, Failure};
 
-use crate::lab::{TextLab, Texts};
+use crate::lab::{TextLab, Texts, founded};
 
 const IDS: [NodeId; 3] = [NodeId(1), NodeId(2), NodeId(3)];
 
 /// Starts three nodes. Returns them with the ids of the leader and of a follower.
 fn start_three_nodes() -> (TextLab, NodeId, NodeId) {
-    let mut lab = TextLab::new();
+    let mut lab = founded(TextLab::new(), &IDS);
     for id in IDS {
         let raft = quorate_raft::Config::new(id, Voters::majority(IDS).unwrap());
         let config = Config { give_up_after: Duration::from_secs(9), ..Config::new(raft) };
@@ -54,7 +54,7 @@ pub(crate) fn a_change_is_not_retried_after_it_was_undone() {
 #[test]
 fn the_members_are_reported_before_the_caller_of_a_change() {
     let own = NodeId(1);
-    let mut lab = TextLab::new();
+    let mut lab = founded(TextLab::new(), &[own]);
     let raft = quorate_raft::Config::new(own, Voters::majority([own]).unwrap());
     lab.start(own, (Config::new(raft), Texts::default())).unwrap();
     lab.run(Duration::from_secs(1));
@@ -75,10 +75,10 @@ fn the_members_are_reported_before_the_caller_of_a_change() {
 }
 
 #[test]
-fn a_new_cluster_removes_a_member_that_has_never_run() {
+fn a_new_cluster_removes_a_member_that_has_stopped_after_its_creation() {
     let all = [1, 2, 3, 4, 5].map(NodeId);
     for caller in IDS {
-        let mut lab = TextLab::new();
+        let mut lab = founded(TextLab::new(), &all);
         for id in IDS {
             let raft = quorate_raft::Config::new(id, Voters::majority(all).unwrap());
             lab.start(id, (Config::new(raft), Texts::default())).unwrap();
@@ -255,7 +255,9 @@ pub(crate) fn a_change_whose_node_breaks_has_an_unknown_outcome() {
     let committed = status.last.index.next();
     let body =
         Body::Append { prev: status.last, entries: [entry].into_iter().collect(), committed, round: 0 };
-    lab.send(leader, follower, Message { term: status.term, body });
+    let [from, to] = [leader, follower].map(|id| lab.node(id).unwrap().raft().identity());
+    let envelope = Envelope { cluster: from.cluster, from: from.own.wal, to: to.own.wal };
+    lab.send(leader, follower, Message { envelope, term: status.term, body });
     lab.run(Duration::from_millis(10));
     assert!(lab.node(follower).unwrap().is_broken());
 

@@ -8,8 +8,11 @@ use quorate_machine::{
     Durable, Effect, Input, InputOf, Lab, Machine, NodeId, OutboxOf, Rng, Seed, Tag, Ticket, Time,
 };
 use quorate_quorum::Voters;
-use quorate_raft::{Body, ConfigError, Entry, Image, Index, LogId, Payload, Role, Term};
-use quorate_replica::on_leader::{Config, Event, Group, Message, OnLeader, Outside, RecoverError};
+use quorate_raft::{Body, ClusterId, ConfigError, Entry, Envelope, Image, Index, LogId, Payload, Role, Term};
+use quorate_replica::{
+    Failure, Refusal,
+    on_leader::{Command, Config, Event, Group, Message, OnLeader, Outside, RecoverError},
+};
 use quorate_sim::{
     Answers, App, Bounds, Fault, Invariant, Marks, Node, NodeSet, Plan, Portrait, Step, StepKind, Subject,
     Trigger, View, Who,
@@ -18,11 +21,14 @@ use quorate_sim::{
     harness::pick,
 };
 
-use crate::cluster::{
-    driver::{self, Driven, Start},
-    marks::is_from_checkpoint,
-    options::{self, Options},
-    sweep,
+use crate::{
+    cluster::{
+        driver::{self, Driven, Start},
+        marks::is_from_checkpoint,
+        options::{self, Options},
+        sweep,
+    },
+    lab::{founded, founded_image, image_without_id},
 };
 
 /// Adds numbers. It answers once they are durable, with their sum.
@@ -32,6 +38,7 @@ pub(crate) struct Sum {
     expects_checkpoints: bool,
     settings: Settings,
     ticks_at: Option<Time>,
+    messages: u64,
     waiting: VecDeque<(Ticket, Added)>,
 }
 
@@ -77,7 +84,8 @@ impl Machine for Sum {
                 out.note((0, self.total));
                 self.ticks_at = self.settings.tick.map(|tick| now + tick);
             }
-            Input::Receive { .. } | Input::Wake => {}
+            Input::Receive { .. } => self.messages += 1,
+            Input::Wake => {}
         }
     }
 
@@ -113,6 +121,7 @@ impl Durable for Sum {
             expects_checkpoints: false,
             settings,
             ticks_at: settings.tick.map(|tick| now + tick),
+            messages: 0,
             waiting: VecDeque::new(),
         })
     }
@@ -161,6 +170,10 @@ impl Subject for Cluster {
         (options, Box::new(recover))
     }
 
+    fn first_image(&self, id: NodeId, plan: &Plan) -> Image {
+        founded_image(id, NodeSet::first(plan.nodes).iter())
+    }
+
     fn are_equivalent(&self, checkpoint: &Image, records: &Image) -> bool {
         driver::are_equivalent(checkpoint, records)
     }
@@ -169,8 +182,8 @@ impl Subject for Cluster {
         BurstingClient { commands_max: if Options::of(plan).replays_slowly { 30 } else { 1 }, bursts: 4 }
     }
 
-    fn command(&self, _: u64, rng: &mut Rng) -> u64 {
-        1 + rng.below(1_000)
+    fn command(&self, _: u64, rng: &mut Rng) -> Command<u64> {
+        Command::Machine(1 + rng.below(1_000))
     }
 
     fn tag_of(&self, event: &Event<u64, Added>) -> Option<Tag> {
@@ -245,12 +258,12 @@ pub(crate) struct BurstingClient {
 impl App<Driven<OnLeader<Sum>>> for BurstingClient {
     type Op = ();
 
-    fn on_event(&mut self, event: &Event<u64, Added>, answers: &mut Answers<'_, u64, ()>) {
+    fn on_event(&mut self, event: &Event<u64, Added>, answers: &mut Answers<'_, Command<u64>, ()>) {
         if *event == Event::Runs(true) && self.bursts > 0 {
             self.bursts -= 1;
             for _ in 0..answers.rng().below(self.commands_max + 1) {
                 let number = 1 + answers.rng().below(1_000);
-                answers.submit(number);
+                answers.submit(Command::Machine(number));
             }
         }
     }
@@ -378,12 +391,16 @@ pub(crate) fn late_records_of_an_ended_instance_have_no_effect() {
         round: 0,
     };
 
-    let mut node =
-        OnLeader::<Sum>::recover(config(NodeId(1), 3), Image::default(), Seed::from_parts(1, 0), Time::ZERO)
-            .expect("a node");
+    let mut node = OnLeader::<Sum>::recover(
+        config(NodeId(1), 3),
+        image_without_id(),
+        Seed::from_parts(1, 0),
+        Time::ZERO,
+    )
+    .expect("a node");
     let mut inputs = VecDeque::from([Input::Receive {
         from: NodeId(3),
-        message: Message::Log(quorate_raft::Message { term, body }),
+        message: Message::Log(quorate_raft::Message { envelope: Envelope::ZERO, term, body }),
     }]);
     let mut out = OutboxOf::<OnLeader<Sum>>::new();
     while let Some(input) = inputs.pop_front() {
@@ -411,12 +428,12 @@ fn start(lab: &mut Lab<OnLeader<Sum>>, adjust: impl FnOnce(&mut Config<Sum>)) {
 
 /// A node that has run so many times, and has added 1 a hundred times in each.
 fn after_runs(runs: usize) -> Lab<OnLeader<Sum>> {
-    let mut lab = Lab::new();
+    let mut lab = founded(Lab::new(), &[ONLY]);
     for _ in 0..runs {
         start(&mut lab, |_| {});
         lab.run(SECOND);
         for _ in 0..100 {
-            lab.submit(ONLY, 1);
+            lab.submit(ONLY, Command::Machine(1));
             lab.run(SECOND / 100);
         }
     }
@@ -438,7 +455,7 @@ pub(crate) fn a_leader_that_replays_its_log_revives_no_earlier_instance() {
 
         for (_, event) in lab.take_events() {
             if event == Event::Runs(true) {
-                lab.submit(ONLY, 1_000);
+                lab.submit(ONLY, Command::Machine(1_000));
             } else if let Event::Machine(Added { sum, .. }) = event {
                 sums.push(sum);
             }
@@ -490,11 +507,11 @@ fn a_node_that_is_not_a_voter_does_not_start() {
 /// A node of 0.1.13 that is elected with an uncommitted membership entry would never commit it.
 #[test]
 fn the_log_has_no_membership() {
-    let mut lab = Lab::new();
+    let mut lab = founded(Lab::new(), &[ONLY]);
     start(&mut lab, |config| config.records_max = 4);
     lab.run(SECOND);
     for _ in 0..6 {
-        lab.submit(ONLY, 1);
+        lab.submit(ONLY, Command::Machine(1));
         lab.run(SECOND);
     }
     assert!(lab.disk(ONLY).unwrap().snapshot.is_some());
@@ -507,7 +524,7 @@ fn the_log_has_no_membership() {
         assert_eq!(lab.node(ONLY).unwrap().raft().members().at(), Index::ZERO);
 
         for _ in 0..10 {
-            lab.submit(ONLY, 1);
+            lab.submit(ONLY, Command::Machine(1));
         }
         lab.run(SECOND);
     }
@@ -518,7 +535,7 @@ const OLD: [NodeId; 2] = [NodeId(2), NodeId(3)];
 
 /// A cluster with small logs, whose upgraded leader has made the sum odd.
 fn partly_upgraded(records_max: u64) -> Lab<OnLeader<Sum>> {
-    let mut lab = Lab::new();
+    let mut lab = founded(Lab::new(), &MEMBERS);
     for id in [UPGRADED, OLD[0], OLD[1]] {
         let mut config = Config { records_max, ..config(id, 3) };
         config.raft.log_bytes_max = 8_000;
@@ -538,7 +555,7 @@ fn partly_upgraded(records_max: u64) -> Lab<OnLeader<Sum>> {
 /// Adds a number so many times, and returns the nodes that have stopped meanwhile.
 fn add(lab: &mut Lab<OnLeader<Sum>>, number: u64, times: usize) -> Vec<NodeId> {
     for _ in 0..times {
-        lab.submit(UPGRADED, number);
+        lab.submit(UPGRADED, Command::Machine(number));
         lab.run(SECOND / 5);
     }
 
@@ -580,79 +597,121 @@ pub(crate) fn a_follower_that_cannot_compact_stops_when_its_log_is_full() {
 
 const MEMBERS: [NodeId; 3] = [NodeId(1), NodeId(2), NodeId(3)];
 
-fn start_member(lab: &mut Lab<OnLeader<Sum>>, id: NodeId, records_max: u64, rejoins: bool) {
+fn start_member(lab: &mut Lab<OnLeader<Sum>>, id: NodeId, records_max: u64) {
     let mut config = Config { records_max, ..config(id, 3) };
     config.raft.log_keep_entries = 0;
+    lab.start(id, config).expect("a node");
+}
 
-    let started = lab.start_with(id, |mut image, seed, now| {
-        if rejoins {
-            image.rejoin_if_empty(now.as_nanos());
-        }
-        OnLeader::recover(config, image, seed, now)
-    });
-    started.expect("a node");
+fn new_cluster(seed: u64, records_max: u64) -> Lab<OnLeader<Sum>> {
+    let mut lab = Lab::with_seed(seed);
+    for id in MEMBERS {
+        start_member(&mut lab, id, records_max);
+    }
+
+    let tag = lab.submit(MEMBERS[0], Command::NewCluster);
+    assert_eq!(lab.next_event(SECOND), Some((MEMBERS[0], Event::Done { tag })));
+    lab
+}
+
+/// Waits for an instance, and returns its node.
+fn await_instance(lab: &mut Lab<OnLeader<Sum>>) -> Option<NodeId> {
+    lab.run(SECOND * 5);
+    lab.take_events();
+    [1, 2, 3, 4].map(NodeId).into_iter().find(|id| lab.node(*id).is_some_and(|node| node.machine().is_some()))
 }
 
 /// Waits for an instance, and returns the sum with which it acknowledges the addition of 1. `None` if none runs.
 fn increment(lab: &mut Lab<OnLeader<Sum>>) -> Option<u64> {
-    let runs = |lab: &Lab<OnLeader<Sum>>, id| lab.node(id).is_some_and(|node| node.machine().is_some());
-    lab.run(SECOND * 5);
-    lab.take_events();
-
-    let leader = MEMBERS.into_iter().find(|id| runs(lab, *id))?;
-    lab.submit(leader, 1);
+    let leader = await_instance(lab)?;
+    lab.submit(leader, Command::Machine(1));
     let Some((_, Event::Machine(added))) = lab.next_event(SECOND) else { panic!("no acknowledgement") };
     Some(added.sum)
 }
 
-/// Each node in turn loses its disk, while the only other node with the last record is down. Returns the sums that
-/// were acknowledged.
-fn sums_despite_lost_disks(seed: u64, rejoins: bool) -> Vec<u64> {
-    let mut rng = Rng::new(seed);
-    let records_max = if seed % 2 == 0 { 1 } else { 10_000 };
-    let mut lab = Lab::with_seed(seed);
-    for id in MEMBERS {
-        start_member(&mut lab, id, records_max, false);
-    }
+/// Each node in turn loses its disk, while the only other node with the last record is down.
+#[test]
+pub(crate) fn acknowledged_writes_survive_the_lost_disk_of_each_node() {
+    for seed in seeds(200) {
+        let mut rng = Rng::new(seed);
+        let records_max = if seed % 2 == 0 { 1 } else { 10_000 };
+        let mut lab = new_cluster(seed, records_max);
 
-    let mut sums = Vec::from_iter(increment(&mut lab));
-    for turn in 0..3 {
-        let [lost, lagging, witness] = [0, 1, 2].map(|offset| MEMBERS[(turn + offset) % 3]);
-        lab.crash(lagging);
-        sums.extend(increment(&mut lab));
+        let mut sums = Vec::from_iter(increment(&mut lab));
+        for turn in 0..3 {
+            let [lost, lagging, witness] = [0, 1, 2].map(|offset| MEMBERS[(turn + offset) % 3]);
+            lab.crash(lagging);
+            sums.extend(increment(&mut lab));
 
-        lab.crash(witness);
-        lab.replace_disk(lost, Image::default());
-        lab.run(SECOND); // until their messages are gone
-        start_member(&mut lab, lost, records_max, rejoins);
-        start_member(&mut lab, lagging, records_max, rejoins);
-        if let Some(sum) = increment(&mut lab) {
-            sums.push(sum);
-            break; // two nodes without the last record have elected a leader
+            lab.crash(witness);
+            lab.replace_disk(lost, Image::default());
+            start_member(&mut lab, lost, records_max);
+            start_member(&mut lab, lagging, records_max);
+            assert_eq!(await_instance(&mut lab), None, "seed {seed}: an instance lacks the last record");
+            start_member(&mut lab, witness, records_max);
+
+            // Any node may restart in the middle of the replacement. The operator then repeats it.
+            let leader = await_instance(&mut lab).unwrap();
+            lab.submit(leader, Command::ReplaceVoterWal(lost));
+            lab.run(Duration::from_millis(rng.below(900)));
+            start_member(&mut lab, pick(&mut rng, &MEMBERS), records_max);
+
+            let leader = await_instance(&mut lab).unwrap();
+            let tag = lab.submit(leader, Command::ReplaceVoterWal(lost));
+            assert_eq!(lab.next_event(SECOND * 10), Some((leader, Event::Done { tag })), "seed {seed}");
+            sums.extend(increment(&mut lab));
         }
-        start_member(&mut lab, witness, records_max, rejoins);
-
-        // Any node may restart in the middle of the rejoin.
-        lab.run(Duration::from_millis(rng.below(700)));
-        start_member(&mut lab, pick(&mut rng, &MEMBERS), records_max, rejoins);
-        sums.extend(increment(&mut lab));
-    }
-    sums
-}
-
-#[test]
-fn acknowledged_writes_survive_the_rejoin_of_each_node() {
-    for seed in seeds(200) {
-        assert_eq!(sums_despite_lost_disks(seed, true), [1, 2, 3, 4, 5, 6, 7], "seed {seed}");
+        assert_eq!(sums, [1, 2, 3, 4, 5, 6, 7], "seed {seed}");
     }
 }
 
-/// This shows that the schedule of the test above needs the rejoin.
 #[test]
-fn a_plain_start_after_a_lost_disk_loses_an_acknowledged_write() {
-    for seed in seeds(200) {
-        assert_eq!(sums_despite_lost_disks(seed, false), [1, 2, 2], "seed {seed}");
+fn an_edited_list_of_voters_runs_no_instance_without_a_confirmed_record() {
+    let [lost, lagging, witness] = MEMBERS;
+    let mut lab = new_cluster(1, 10_000);
+    assert_eq!(increment(&mut lab), Some(1));
+    lab.crash(lagging);
+    assert_eq!(increment(&mut lab), Some(2));
+    lab.crash(lost);
+    lab.crash(witness);
+
+    let voters = Voters::majority([lagging, witness, NodeId(4)]).unwrap();
+    for id in [lagging, NodeId(4)] {
+        let raft = quorate_raft::Config::new(id, voters.clone());
+        lab.start(id, Config { raft, ..config(id, 3) }).unwrap();
     }
+    assert_eq!(await_instance(&mut lab), None);
+}
+
+#[test]
+pub(crate) fn a_rejected_command_of_an_operator_does_not_end_the_instance() {
+    let mut lab = new_cluster(1, 10_000);
+    let leader = await_instance(&mut lab).unwrap();
+
+    let stranger = NodeId(4);
+    let cases = [
+        (Command::NewCluster, Refusal::ClusterExists),
+        (Command::ReplaceVoterWal(stranger), Refusal::NotAVoter { node: stranger }),
+    ];
+    for (command, refusal) in cases {
+        let tag = lab.submit(leader, command);
+        lab.run(SECOND);
+        assert_eq!(lab.take_events(), [(leader, Event::Failed { tag, failure: Failure::Refused(refusal) })]);
+    }
+}
+
+#[test]
+pub(crate) fn the_instance_gets_forwarded_messages_only_from_its_own_cluster() {
+    let mut lab = new_cluster(1, 10_000);
+    let leader = await_instance(&mut lab).unwrap();
+    let follower = MEMBERS.into_iter().find(|id| *id != leader).unwrap();
+
+    let from = NodeId(20);
+    lab.send(follower, leader, Message::Forwarded { from, message: () });
+    lab.send(follower, leader, Message::ForwardedIn { cluster: ClusterId(1), from, message: () });
+    lab.send(from, follower, Message::Machine(()));
+    lab.run(SECOND);
+    assert_eq!(lab.node(leader).unwrap().machine().unwrap().messages, 1);
 }
 
 #[test]
@@ -672,7 +731,7 @@ pub(crate) fn acknowledged_writes_survive_leader_changes() {
 #[test]
 fn nodes_respond_to_the_bytes_of_a_large_message() {
     let ids = [1, 2].map(NodeId);
-    let mut lab: Lab<OnLeader<Sum>> = Lab::new();
+    let mut lab: Lab<OnLeader<Sum>> = founded(Lab::new(), &ids);
     for id in ids {
         lab.start(id, config(id, 2)).expect("a valid configuration");
     }

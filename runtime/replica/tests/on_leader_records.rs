@@ -6,8 +6,10 @@ use std::collections::HashMap;
 
 use quorate_machine::{Durable, Input, InputOf, Lab, Machine, NodeId, OutboxOf, Seed, Time};
 use quorate_quorum::Voters;
-use quorate_replica::on_leader::{Config, Event, OnLeader, RecordError};
+use quorate_replica::on_leader::{Command, Config, Event, OnLeader, RecordError};
 use serde::{Deserialize, Deserializer, Serialize, de::DeserializeOwned};
+
+use crate::lab::founded;
 
 const IDS: [NodeId; 3] = [NodeId(1), NodeId(2), NodeId(3)];
 const SECOND: Duration = Duration::from_secs(1);
@@ -120,7 +122,7 @@ enum Fate {
 }
 
 fn write(lab: &mut WriterLab, leader: NodeId, record: Record) -> Fate {
-    lab.submit(leader, record);
+    lab.submit(leader, Command::Machine(record));
     lab.run(SECOND);
 
     let events = lab.take_events();
@@ -140,7 +142,7 @@ struct Outcome {
 
 /// Writes a record. Whatever its outcome, the cluster must keep working, before and after a restart.
 fn write_and_restart(record: Record, checkpoint: &Record) -> Outcome {
-    let mut lab = WriterLab::new();
+    let mut lab = founded(WriterLab::new(), &IDS);
     let leader = start(&mut lab, checkpoint);
     let fate = write(&mut lab, leader, record);
     let error = lab.node(leader).unwrap().last_record_error();
@@ -264,10 +266,10 @@ fn keep_across_a_restart<R>(records: &[R], is_faulty: bool) -> Option<RecordErro
 where
     R: Clone + Debug + PartialEq + Serialize + DeserializeOwned,
 {
-    let mut lab = Lab::new();
+    let mut lab = founded(Lab::new(), &IDS[..1]);
     start_list(&mut lab, is_faulty);
     for record in records {
-        lab.submit(IDS[0], record.clone());
+        lab.submit(IDS[0], Command::Machine(record.clone()));
     }
     lab.run(SECOND);
 

@@ -5,12 +5,14 @@ use core::time::Duration;
 
 use quorate_machine::{Durable, Lab, NodeId};
 use quorate_quorum::Voters;
-use quorate_replica::on_leader::{Config, Event, Group, OnLeader, Outside};
+use quorate_replica::on_leader::{Command, Config, Event, Group, OnLeader, Outside};
 use quorate_txn::{
     commit::{self, Commit, Outcome, Vote},
     saga::{self, Act, Executor, Job, NotDone, Script, executor},
 };
 use serde::{Serialize, de::DeserializeOwned};
+
+use crate::lab::founded;
 
 const IDS: [NodeId; 3] = [NodeId(1), NodeId(2), NodeId(3)];
 /// The id of the instance.
@@ -27,7 +29,7 @@ fn run<M>(
 where
     M: Durable<Message: Clone, Record: Clone + Serialize + DeserializeOwned, Event: Clone, Config: Clone>,
 {
-    let mut lab = Lab::<OnLeader<M>>::new();
+    let mut lab = founded(Lab::<OnLeader<M>>::new(), &IDS);
     for id in IDS {
         let mut raft = quorate_raft::Config::new(id, Voters::majority(IDS).unwrap());
         raft.log_keep_entries = 0;
@@ -42,14 +44,14 @@ where
         lab.submit(leader, first);
     }
     for _ in 0..COMMANDS {
-        lab.submit(leader, command());
+        lab.submit(leader, Command::Machine(command()));
     }
 
     let mut events = Vec::new();
     while let Some((id, event)) = lab.next_event(Duration::from_secs(1)) {
         let Event::Machine(event) = event else { panic!("the instance has ended") };
         if let Some(response) = respond(&event) {
-            lab.submit(id, response);
+            lab.submit(id, Command::Machine(response));
         }
         events.push(event);
     }
@@ -118,8 +120,11 @@ fn start_first_saga(lab: &mut Lab<OnLeader<Executor>>) -> (NodeId, saga::Key) {
         lab.start(id, Config { raft, machine, tag_of: |_| None, records_max: 3 }).unwrap();
     }
 
+    let tag = lab.submit(IDS[0], Command::NewCluster);
+    assert!(matches!(lab.next_event(Duration::from_secs(1)), Some((_, Event::Done { tag: done })) if done == tag));
+
     let (leader, _) = lab.next_event(Duration::from_secs(10)).unwrap();
-    lab.submit(leader, executor::Command::Start { plan: "order", input: "".into() });
+    lab.submit(leader, Command::Machine(executor::Command::Start { plan: "order", input: "".into() }));
     next_key(lab)
 }
 
@@ -157,15 +162,15 @@ fn start_coordinator(lab: &mut Lab<OnLeader<Commit>>) -> NodeId {
 
 #[test]
 fn each_command_ends_in_one_event_with_its_tag() {
-    let mut lab = Lab::new();
+    let mut lab = founded(Lab::new(), &IDS);
     let leader = start_coordinator(&mut lab);
     let follower = IDS.into_iter().find(|id| *id != leader).unwrap();
 
     // The first transaction aborts when its votes time out.
     let begin = commit::Command::Begin { shares: vec![(OWN, "x".into()), (LOST, "y".into())] };
-    let decided = lab.submit(leader, begin.clone());
-    let refused = lab.submit(leader, commit::Command::Begin { shares: Vec::new() });
-    let not_here = lab.submit(follower, begin);
+    let decided = lab.submit(leader, Command::Machine(begin.clone()));
+    let refused = lab.submit(leader, Command::Machine(commit::Command::Begin { shares: Vec::new() }));
+    let not_here = lab.submit(follower, Command::Machine(begin));
     lab.run(Duration::from_secs(10));
 
     let events = lab.take_events();
@@ -196,13 +201,13 @@ fn begin_with_the_lost_node() -> commit::Command {
 
 #[test]
 fn a_replicated_coordinator_can_give_up_on_a_lost_participant() {
-    let mut lab = Lab::new();
+    let mut lab = founded(Lab::new(), &IDS);
     let leader = start_coordinator(&mut lab);
 
-    lab.submit(leader, begin_with_the_lost_node());
+    lab.submit(leader, Command::Machine(begin_with_the_lost_node()));
     assert_eq!(lab.next_event(Duration::from_secs(30)), None);
 
-    let tag = lab.submit(leader, commit::Command::GiveUpOn { node: LOST });
+    let tag = lab.submit(leader, Command::Machine(commit::Command::GiveUpOn { node: LOST }));
     let (_, event) = lab.next_event(Duration::from_millis(10)).unwrap();
     assert!(matches!(event, Event::Machine(commit::Event::Decided { outcome: Outcome::Abort, .. })));
     assert_eq!(lab.take_events(), [(leader, Event::Machine(commit::Event::Noted { tag }))]);

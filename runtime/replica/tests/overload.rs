@@ -9,7 +9,10 @@ use quorate_sim::overload::{
     Clients, Cluster, IDS, Limits, Scenario, Trigger, Workload, assert_recovers, scenarios,
 };
 
-use crate::overload_clients::{InDatabase, InMemory, Sink};
+use crate::{
+    lab::founded,
+    overload_clients::{InDatabase, InMemory, Sink},
+};
 
 const SECOND: Duration = Duration::from_secs(1);
 const TOTAL_LOSS: Chance = Chance::ppm(1_000_000);
@@ -196,7 +199,7 @@ fn an_old_timeout_does_not_limit_a_later_burst() {
 fn a_sole_voter_commits_a_large_burst_with_one_sync() {
     let id = IDS[0];
     let config = Config::new(RaftConfig::new(id, Voters::majority([id]).unwrap()));
-    let mut lab = Lab::<Replica<Sink, fn(&Sink)>>::new();
+    let mut lab = founded(Lab::<Replica<Sink, fn(&Sink)>>::new(), &[id]);
     lab.start(id, (config, Sink::default())).unwrap();
     lab.run(2 * SECOND);
 

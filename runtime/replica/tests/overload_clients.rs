@@ -17,6 +17,8 @@ use quorate_sim::{
     overload::{Ended, EventOf, IDS, Workload},
 };
 
+use crate::lab::founded_image;
+
 const RETRIES_MAX: u32 = 2;
 /// A replica copies its commands, which makes fast links expensive to simulate.
 const MBIT_MAX: f64 = 200.0;
@@ -161,6 +163,9 @@ impl Workload for InMemory {
 
     fn start(&mut self, lab: &mut Lab<Self::Node>, id: NodeId) {
         let is_first_start = lab.disk(id).is_none_or(|image| image.incarnation == 0);
+        if lab.disk(id).is_none() {
+            lab.replace_disk(id, founded_image(id, IDS));
+        }
         lab.start(id, (config(id), Sessions::new(Sink::default()))).unwrap();
 
         if is_first_start {
@@ -231,7 +236,8 @@ impl Workload for InDatabase {
         let owner = Owner::new("overload", id, 1);
         let mut state = Persistent::new(database.unwrap_or_default());
         if is_first_start {
-            initialize(&mut state, &config(id), &owner).unwrap();
+            lab.replace_disk(id, founded_image(id, IDS));
+            initialize(&mut state, &owner).unwrap();
         }
 
         let applier = Applier::open(state, config(id), &owner).unwrap();

@@ -12,7 +12,7 @@ use quorate_quorum::Voters;
 use quorate_raft::{Builder, Image};
 use quorate_replica::{
     Command, Config, detached,
-    persistent::{Applier, Owner, Persistent, initialize},
+    persistent::{Applier, Owner, Persistent, bootstrap, initialize},
 };
 
 use crate::{
@@ -44,8 +44,12 @@ fn create(id: NodeId, lines: Vec<Line>) -> (Node, Applier<Ledger, LedgerQuery>) 
     let owner = Owner::new("test", id, id.0);
 
     let mut image = Image::default();
-    for record in initialize(&mut database, &config, &owner).unwrap() {
-        Node::absorb(&mut image, record).unwrap();
+    if id == LEADER {
+        for record in bootstrap(&mut database, &config, &owner, Seed::from_parts(9, 0)).unwrap() {
+            Node::absorb(&mut image, record).unwrap();
+        }
+    } else {
+        initialize(&mut database, &owner).unwrap();
     }
 
     let applier = Applier::open(database, config, &owner).unwrap();

@@ -11,6 +11,7 @@ use quorate_replica::{
 
 use crate::{
     databases::{LedgerQuery, Node, TICK, config},
+    lab::founded,
     ledger::Ledger,
 };
 
@@ -28,9 +29,9 @@ impl SingleNode {
         let owner = Owner::new("test", ID, 1);
         config.raft.voters = Voters::majority([ID]).unwrap();
         let mut ledger = Persistent::new(Ledger::default()).with_sessions_max(2);
-        initialize(&mut ledger, &config, &owner).unwrap();
+        initialize(&mut ledger, &owner).unwrap();
 
-        let mut lab = Lab::with_seed(1);
+        let mut lab = founded(Lab::with_seed(1), &[ID]);
         let applier = Applier::open(ledger, config, &owner).unwrap();
         lab.start(ID, applier.setup()).unwrap();
         lab.run(Duration::from_secs(1));

@@ -1,11 +1,12 @@
 //! A node whose database and WAL do not belong together does not run, and a rescue does not mix them.
 
-use quorate_machine::NodeId;
+use quorate_machine::{NodeId, Seed};
 use quorate_quorum::Voters;
+use quorate_raft::Record;
 use quorate_replica::{
     Broken, Event, RecoverError,
     persistent::{
-        Applier, DatabaseError, Owner, Persistent, initialize,
+        Applier, DatabaseError, Owner, Persistent, bootstrap, initialize,
         offline::{Export, RescueError},
     },
 };
@@ -36,8 +37,13 @@ pub(crate) fn a_database_opens_only_for_its_owner() {
 #[test]
 pub(crate) fn a_used_database_is_not_initialized_again() {
     let (id, ledger) = used_database();
-    let records = initialize(&mut Persistent::new(ledger), &config(id), &Owner::new("test", id, id.0));
-    assert_eq!(records, Err(DatabaseError::OtherLog));
+    let mut ledger = Persistent::new(ledger);
+    let owner = Owner::new("test", id, id.0);
+    assert_eq!(initialize(&mut ledger, &owner), Err(DatabaseError::OtherLog));
+    assert_eq!(
+        bootstrap(&mut ledger, &config(id), &owner, Seed::from_parts(1, 0)),
+        Err(DatabaseError::OtherLog)
+    );
 }
 
 #[test]
@@ -47,9 +53,17 @@ pub(crate) fn only_a_sole_member_begins_with_data() {
     let mut ledger = Persistent::new(ledger);
     let mut config = config(ALL[0]);
     let owner = Owner::new("test", ALL[0], 1);
-    assert_eq!(initialize(&mut ledger, &config, &owner), Err(DatabaseError::NotEmpty));
+    assert_eq!(initialize(&mut ledger, &owner), Err(DatabaseError::NotEmpty));
+    assert_eq!(bootstrap(&mut ledger, &config, &owner, Seed::from_parts(1, 0)), Err(DatabaseError::NotEmpty));
     config.raft.voters = Voters::majority([ALL[0]]).unwrap();
-    assert!(!initialize(&mut ledger, &config, &owner).unwrap().is_empty());
+
+    // Each such start is a new cluster.
+    let clusters = [1, 2].map(|number| {
+        let records = bootstrap(&mut ledger, &config, &owner, Seed::from_parts(number, 0)).unwrap();
+        let Some(Record::Identity(identity)) = records.first() else { panic!("no identity: {records:?}") };
+        identity.cluster
+    });
+    assert_ne!(clusters[0], clusters[1]);
 }
 
 #[test]

@@ -194,3 +194,24 @@ pub(crate) fn a_node_that_is_removed_during_its_stream_receives_no_more() {
     cluster.run_with_writes(SECOND, 100);
     assert_eq!(cluster.counters(follower).bytes_received, received);
 }
+
+/// A message is a prefix, a variant, the sender's cluster and WAL, and then the message of the stream.
+#[test]
+pub(crate) fn only_a_named_wal_of_the_cluster_gets_a_stream() {
+    const STREAM_FROM: u8 = 2;
+    const OPEN: u8 = 0;
+
+    let mut cluster = Cluster::new(1);
+    cluster.run(SECOND);
+    let own = cluster.lab.node(ALL[1]).unwrap().raft().identity().clone();
+
+    for (cluster_id, wal, opened) in
+        [(1, own.own.wal.0, 0), (own.cluster.0, 1, 0), (own.cluster.0, own.own.wal.0, 1)]
+    {
+        let bytes =
+            postcard::to_allocvec(&([0xff_u8; 10], STREAM_FROM, cluster_id, wal, OPEN, 7_u64)).unwrap();
+        cluster.lab.send(ALL[1], ALL[0], postcard::from_bytes::<Message>(&bytes).unwrap());
+        cluster.run(SECOND / 10);
+        assert_eq!(streams_opened(&cluster), opened);
+    }
+}

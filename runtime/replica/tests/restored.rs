@@ -9,7 +9,7 @@ use quorate_replica::{Broken, Command, Config, Event, Failure, Role, Seen, check
 
 use crate::{
     databases::Cluster,
-    lab::{NodeEvent, ReadNumber, TextLab, Texts},
+    lab::{NodeEvent, ReadNumber, TextLab, Texts, founded},
     ledger::Ledger,
     persistent::{ALL, SECOND},
 };
@@ -23,7 +23,7 @@ fn start(lab: &mut TextLab, id: NodeId) {
 
 /// A cluster in memory, and its leader.
 fn running() -> (TextLab, NodeId) {
-    let mut lab = TextLab::new();
+    let mut lab = founded(TextLab::new(), &ALL);
     for id in ALL {
         start(&mut lab, id);
     }

@@ -51,11 +51,17 @@ pub(crate) fn main() -> Result<(), Box<dyn Error>> {
     });
 
     for line in std::io::stdin().lock().split(b'\n') {
-        let Ok(number) = String::from_utf8_lossy(&line?).trim().parse() else {
-            println!("not an integer");
-            continue;
+        let sum = match String::from_utf8_lossy(&line?).trim() {
+            "new" => block_on(node.new_cluster()).map(|()| 0),
+            text => {
+                let Ok(number) = text.parse() else {
+                    println!("not an integer");
+                    continue;
+                };
+                block_on(node.write(number))
+            }
         };
-        match block_on(node.write(number)) {
+        match sum {
             Ok(sum) => println!("{sum}"),
             Err(error) => println!("{error}"),
         }

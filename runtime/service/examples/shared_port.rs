@@ -134,6 +134,11 @@ async fn serve_client(socket: TcpStream, node: &Node<Counter>) -> io::Result<()>
 }
 
 async fn add(node: &Node<Counter>, line: &str) -> Result<i64, Box<dyn Error>> {
+    if line.trim() == "new" {
+        node.new_cluster().await?;
+        return Ok(0);
+    }
+
     let number = line.trim().parse()?;
     Ok(node.write(number).await?)
 }

@@ -7,8 +7,8 @@
 use crate::Config;
 
 /// The most that a message or record adds to one command or chunk. An append adds the most: six numbers of up to ten
-/// bytes, two variants, the count of entries, and a length of up to five bytes.
-const OVERHEAD_BYTES: usize = 6 * 10 + 2 + 1 + 5;
+/// bytes, two variants, the count of entries, a length of up to five bytes, and the envelope with its variant and length.
+const OVERHEAD_BYTES: usize = 6 * 10 + 2 + 1 + 5 + 26;
 /// The messages of a persistent state machine also have a prefix, and another variant.
 const PERSISTENT_OVERHEAD_BYTES: usize = OVERHEAD_BYTES + 11;
 /// The limit for the chunks of a stream also applies to the marker and the membership that stand for a database in the
@@ -87,7 +87,9 @@ impl HostLimits {
 #[cfg(test)]
 mod tests {
     use bytes::Bytes;
-    use quorate_raft::{Body, Chunk, Entries, Entry, Index, LogId, Message, Payload, Record, Term};
+    use quorate_raft::{
+        Body, Chunk, Entries, Entry, Envelope, Index, LogId, Message, Payload, Record, Term, WalId,
+    };
 
     use super::OVERHEAD_BYTES;
 
@@ -107,7 +109,9 @@ mod tests {
             Record::Append { first: index, entries, committed: index },
             Record::Part { last, part: u32::MAX, bytes: Chunk::from_stored(Bytes::new()) },
         ];
-        let messages = bodies.map(|body| postcard::to_allocvec(&Message { term, body }).unwrap().len());
+        let envelope = Envelope { from: WalId(u64::MAX), ..Envelope::ZERO };
+        let messages =
+            bodies.map(|body| postcard::to_allocvec(&Message { envelope, term, body }).unwrap().len());
         let records = records.map(|record| postcard::to_allocvec(&record).unwrap().len());
 
         // The length of a large payload takes four more bytes.

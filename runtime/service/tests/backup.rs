@@ -6,7 +6,7 @@ use quorate_service::{Backup, BackupError, Config, Node, StartError, block_on};
 
 use crate::{
     common::{RESTORE_MARKER, cluster, start_all, stop_all},
-    kinds::Counter,
+    kinds::{Counter, start_node},
 };
 
 fn restore_all(configs: &[Config], backup: &Backup) -> Vec<Node<Counter>> {
@@ -89,7 +89,7 @@ fn an_interrupted_start_from_a_backup_is_not_treated_as_a_new_node() {
 
     let data = fs::read_dir(new.path()).unwrap().next().unwrap().unwrap().path();
     fs::write(data.join(RESTORE_MARKER), "").unwrap();
-    let rejected = Node::start(config.clone(), Counter(0));
+    let rejected = start_node(config.clone(), Counter(0));
     assert!(matches!(rejected, Err(StartError::Backup(BackupError::Interrupted { .. }))));
 
     let nodes = restore_all(&[config], &backup);

@@ -11,7 +11,7 @@ use tokio::{
     time::{Instant, MissedTickBehavior, interval, sleep_until},
 };
 
-use crate::common::name;
+use crate::{common::name, kinds::start_node};
 
 /// The time per byte at 100 and at 8 Mbit/s.
 const WIDE_LINK: Duration = Duration::from_nanos(80);
@@ -87,7 +87,7 @@ async fn start(folder: &Path, time_per_byte: Duration) -> Vec<Node<Discard>> {
         let members = (1..).zip(proxies.iter().map(String::as_str));
         let mut config = Config::new(&name(folder), id, folder.join(id.to_string()), members).unwrap();
         config.listen = socket;
-        nodes.push(Node::start(config, Discard).unwrap());
+        nodes.push(start_node(config, Discard).unwrap());
     }
 
     nodes

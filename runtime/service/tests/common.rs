@@ -6,7 +6,7 @@ use quorate_service::{Address, CertificateFiles, Config, Node, Replicated, block
 use quorate_sim::ports::free_addresses;
 use tempfile::TempDir;
 
-use crate::kinds::Counter;
+use crate::kinds::{Counter, start_node};
 
 /// The file that is in a data directory until a restore into it is complete.
 pub(crate) const RESTORE_MARKER: &str = "TEMPORARY-BACKUP";
@@ -37,7 +37,7 @@ pub(crate) fn certified_cluster(folder: &Path, nodes: u64) -> Vec<Config> {
 }
 
 pub(crate) fn start_all(configs: &[Config]) -> Vec<Node<Counter>> {
-    configs.iter().map(|config| Node::start(config.clone(), Counter(0)).unwrap()).collect()
+    configs.iter().map(|config| start_node(config.clone(), Counter(0)).unwrap()).collect()
 }
 
 pub(crate) fn stop_all<'a, S: Replicated + 'a>(nodes: impl IntoIterator<Item = &'a Node<S>>) {

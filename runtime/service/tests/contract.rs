@@ -15,7 +15,7 @@ use quorate_service::{
 use quorate_sim::ports::free_addresses;
 use serde::{Deserialize, Serialize};
 
-use crate::common::name;
+use crate::{common::name, kinds::start_database};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Bug {
@@ -413,7 +413,7 @@ fn commands_that_would_check_nothing_are_rejected() {
 
 fn start_alone(directory: &Path, bug: Bug) -> Node<Persistent<Db>> {
     let config = Config::new(&name(directory), 1, directory.join("1"), [(1, "127.0.0.1:0")]).unwrap();
-    Node::start_persistent(config, Persistent::new(Db::open(bug, Shared::default(), 0))).unwrap()
+    start_database(config, Persistent::new(Db::open(bug, Shared::default(), 0))).unwrap()
 }
 
 #[test]
@@ -478,8 +478,7 @@ async fn a_row_that_cannot_be_decoded_fails_its_stream_at_the_sender() {
         let mut config = config.unwrap();
         let disk = Tables { counts, ..Tables::default() };
         config.host.drain_max = Duration::from_millis(1); // `add` never ends
-        Node::start_persistent(config, Persistent::new(Db::open(Bug::BadRow, Arc::new(disk.into()), 0)))
-            .unwrap()
+        start_database(config, Persistent::new(Db::open(Bug::BadRow, Arc::new(disk.into()), 0))).unwrap()
     };
 
     let leader = start(Config::new(&name(path), 1, path.join("1"), [nodes[0]]), [("a".into(), 1)].into());

@@ -19,7 +19,7 @@ use quorate_service::{
 
 use crate::{
     common::cluster,
-    kinds::{Counter, InMemory, Kind, retry},
+    kinds::{Counter, InMemory, Kind, retry, start_node},
     tally::Tally,
 };
 
@@ -93,7 +93,7 @@ fn abandoned_reads_neither_run_nor_pile_up() {
     let folder = tempfile::tempdir().unwrap();
     let mut config = cluster(folder.path(), 1).remove(0);
     config.replica.commands_max = 8;
-    let node = Node::start(config, Counter(0)).unwrap();
+    let node = start_node(config, Counter(0)).unwrap();
     let runs = Arc::new(AtomicU32::new(0));
     let count = || {
         let runs = Arc::clone(&runs);
@@ -152,7 +152,7 @@ impl StateMachine for Incremental {
 #[test]
 fn an_incremental_snapshot_does_not_starve_commands() {
     let folder = tempfile::tempdir().unwrap();
-    let node = Node::start(cluster(folder.path(), 1).remove(0), Incremental::default()).unwrap();
+    let node = start_node(cluster(folder.path(), 1).remove(0), Incremental::default()).unwrap();
     block_on(node.write(())).unwrap();
     let _backup = begin(node.backup());
     while block_on(node.read_stale(|state| state.pieces)) == Ok(0) {}

@@ -13,6 +13,8 @@ use quorate_service::{
     PersistentStateMachine, Replies, Rows, StartError, block_on,
 };
 
+use crate::kinds::start_database;
+
 #[derive(Default)]
 struct Tables {
     rows: Vec<u64>,
@@ -119,8 +121,11 @@ fn rows_at_stop(node: &Lists) -> Vec<u64> {
 
 /// A backup with the rows 7 and 8.
 fn backup(directory: &Path) -> Vec<u8> {
-    let node =
-        Node::start_persistent(single_node_config(directory, "source"), List::with(&[7]).state()).unwrap();
+    let node = Node::start_persistent_from_database(
+        single_node_config(directory, "source"),
+        List::with(&[7]).state(),
+    )
+    .unwrap();
     block_on(node.write(8)).unwrap();
     let mut bytes = Vec::new();
     block_on(node.stream_backup()).unwrap().write_to(&mut bytes).unwrap();
@@ -151,7 +156,14 @@ fn fail_each_step(
 
 #[test]
 fn a_start_from_existing_data_can_be_retried_after_each_failure() {
-    assert!(fail_each_step(&[7], &[7], |config, list| Node::start_persistent(config, list.state())) > 5);
+    let import = |config: Config, list: &List| match Node::start_persistent_from_database(
+        config.clone(),
+        list.state(),
+    ) {
+        Err(StartError::Backup(BackupError::NotNew { .. })) => Node::start_persistent(config, list.state()),
+        started => started,
+    };
+    assert!(fail_each_step(&[7], &[7], import) > 5);
 }
 
 #[test]
@@ -205,9 +217,8 @@ fn a_truncated_or_corrupt_backup_leaves_the_database_empty() {
 fn a_database_that_changes_while_its_snapshot_is_taken_gives_no_backup() {
     let directory = tempfile::tempdir().unwrap();
     let list = List::default();
-    let node = Arc::new(
-        Node::start_persistent(single_node_config(directory.path(), "running"), list.state()).unwrap(),
-    );
+    let node =
+        Arc::new(start_database(single_node_config(directory.path(), "running"), list.state()).unwrap());
     let session = block_on(node.open_session()).unwrap();
     let writer = Arc::clone(&node);
     list.tables().before_snapshot =
@@ -228,15 +239,13 @@ fn the_database_of_a_failed_first_start_is_rejected_once_another_has_taken_its_p
 
     for step in 0.. {
         first.tables().fails_after = Some(step);
-        assert!(Node::start_persistent(config.clone(), first.state()).is_err());
+        assert!(Node::start_persistent_from_database(config.clone(), first.state()).is_err());
         if !first.tables().metadata.is_empty() {
             break;
         }
     }
 
-    assert!(
-        rows_at_stop(&Node::start_persistent(config.clone(), List::default().state()).unwrap()).is_empty()
-    );
+    assert!(rows_at_stop(&start_database(config.clone(), List::default().state()).unwrap()).is_empty());
 
     let error = Node::start_persistent(config, first.state()).map(drop).unwrap_err();
     assert_eq!(error.to_string(), DatabaseError::OtherLog.to_string());

@@ -9,7 +9,7 @@ use quorate_sim::harness::eventually;
 
 use crate::{
     common::{cluster, stop_all},
-    kinds::{InMemory, Kind, quick, retry},
+    kinds::{InMemory, Kind, quick, retry, start_node},
     logged::logged,
     tally::Tally,
 };
@@ -57,7 +57,7 @@ fn rejects_only_what_exceeds<S: Kind>(limit: fn(&mut Config)) {
     for node in &nodes {
         let outcome = write(node, LIMIT_BYTES);
         let Err(Error::TooLarge { bytes, max }) = outcome else { panic!("{outcome:?}") };
-        assert!((LIMIT_BYTES - 80..LIMIT_BYTES).contains(&max), "the limit is {max}");
+        assert!((LIMIT_BYTES - 110..LIMIT_BYTES).contains(&max), "the limit is {max}");
 
         // The ids of the next session and command can be a few bytes longer.
         let longest = max - (bytes - LIMIT_BYTES) - 8;
@@ -177,7 +177,7 @@ fn keeps_one_chunk(limit: fn(&mut Config), put: fn(&mut SnapshotWriter, Bytes)) 
     let directory = tempfile::tempdir().unwrap();
     let mut config = cluster(directory.path(), 1).remove(0);
     limit(&mut config);
-    let node = Node::start(config, OneChunk { bytes: Bytes::new(), put }).unwrap();
+    let node = start_node(config, OneChunk { bytes: Bytes::new(), put }).unwrap();
     block_on(node.write(2 * LIMIT_BYTES)).unwrap();
 
     let mut restored = OneChunk { bytes: Bytes::new(), put };

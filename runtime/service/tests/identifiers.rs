@@ -8,6 +8,7 @@ use quorate_sim::harness::copy_directory;
 use crate::{
     common::{Site, stop_all},
     kinds::{InMemory, Kind, retry},
+    lost_disks::replace_disk,
     tally::Tally,
 };
 
@@ -22,24 +23,24 @@ fn assert_distinct(ids: &[u64]) {
     assert_eq!(BTreeSet::from_iter(ids).len(), ids.len(), "{ids:?}");
 }
 
-fn start_with_rejoin<K: Kind>(site: &Site, id: u64) -> Node<K> {
-    let mut config = site.config(id, &ALL);
-    config.rejoin = true;
-    K::start(config, &Tally::default()).unwrap()
+fn start<K: Kind>(site: &Site, id: u64) -> Node<K> {
+    K::start(site.config(id, &ALL), &Tally::default()).unwrap()
 }
 
-fn wipe_and_restart<K: Kind>(site: &Site, node: &Node<K>, id: u64) -> Node<K> {
-    block_on(node.stop()).unwrap();
-    fs::remove_dir_all(site.directory.path().join(id.to_string())).unwrap();
-    start_with_rejoin(site, id)
+fn wipe_and_replace<K: Kind>(site: &Site, [first, second, third]: [&Node<K>; 3]) -> Node<K> {
+    block_on(third.stop()).unwrap();
+    fs::remove_dir_all(site.directory.path().join("3")).unwrap();
+    let third = start(site, 3);
+    replace_disk(site, 3, [first, second]);
+    third
 }
 
 fn sessions_after_a_wipe<K: Kind>() {
     let site = Site::new();
-    let [first, second, third] = ALL.map(|id| start_with_rejoin::<K>(&site, id));
+    let [first, second, third] = ALL.map(|id| start::<K>(&site, id));
     let before = open_sessions(&third);
 
-    let third = wipe_and_restart(&site, &third, 3);
+    let third = wipe_and_replace(&site, [&first, &second, &third]);
     assert_distinct(&[before, open_sessions(&third)].concat());
     stop_all([&first, &second, &third]);
 }
@@ -53,11 +54,11 @@ fn a_wiped_node_issues_new_session_ids() {
 #[test]
 fn a_wiped_node_honors_the_tokens_of_its_lost_directory() {
     let site = Site::new();
-    let [first, second, third] = ALL.map(|id| start_with_rejoin::<Sessions<InMemory>>(&site, id));
+    let [first, second, third] = ALL.map(|id| start::<Sessions<InMemory>>(&site, id));
     retry(|| block_on(third.write_plain("before".into())).ok());
     let seen = third.seen();
 
-    let third = wipe_and_restart(&site, &third, 3);
+    let third = wipe_and_replace(&site, [&first, &second, &third]);
     let counts = retry(|| block_on(third.read_at_least(seen, Sessions::<InMemory>::counts)).ok());
     assert!(counts.contains_key("before"), "{counts:?}");
     stop_all([&first, &second, &third]);

@@ -4,8 +4,9 @@
 use std::time::Duration;
 
 use quorate_service::{
-    Backup, BackupStream, Config, Error, Node, Persistent, Replicated, Request, Response, Session, Sessions,
-    SnapshotReader, SnapshotWriter, StartError, StateMachine, Unreadable, block_on,
+    Backup, BackupStream, Config, Error, Node, Persistent, PersistentStateMachine, Replicated, Request,
+    Response, Session, Sessions, SnapshotReader, SnapshotWriter, StartError, StateMachine, Unreadable,
+    block_on,
 };
 
 use crate::tally::{Counts, Tally};
@@ -84,6 +85,29 @@ pub(crate) struct Rescued {
     pub(crate) file: Vec<u8>,
 }
 
+/// Starts a node, and creates its cluster unless there is one. Only a test may do that at each start.
+pub(crate) fn start_node<S>(config: Config, state: S) -> Result<Node<S>, StartError>
+where
+    S: StateMachine<Command: Send, Reply: Send> + Send + 'static,
+{
+    Node::start(config, state).inspect(create_cluster)
+}
+
+/// Like [`start_node`], with a database.
+pub(crate) fn start_database<S>(
+    config: Config,
+    state: Persistent<S>,
+) -> Result<Node<Persistent<S>>, StartError>
+where
+    S: PersistentStateMachine<Command: Send, Reply: Send, Staging: Send> + Send + 'static,
+{
+    Node::start_persistent(config, state).inspect(create_cluster)
+}
+
+fn create_cluster<S: Replicated<Command: Send, Reply: Send> + 'static>(node: &Node<S>) {
+    let _ = block_on(node.new_cluster()); // fails on a member, and on a joining node
+}
+
 /// The operations that both kinds of state machine offer. A state in memory ignores `database`.
 pub(crate) trait Kind: Replicated<Command: Send, Reply: Send> + Sized + 'static {
     fn start(config: Config, database: &Tally) -> Result<Node<Self>, StartError>;
@@ -98,7 +122,7 @@ pub(crate) trait Kind: Replicated<Command: Send, Reply: Send> + Sized + 'static 
 
 impl Kind for Sessions<InMemory> {
     fn start(config: Config, _: &Tally) -> Result<Node<Self>, StartError> {
-        Node::start(config, in_memory())
+        start_node(config, in_memory())
     }
 
     fn restore(file: &[u8], config: Config, _: &Tally) -> Result<Node<Self>, StartError> {
@@ -142,7 +166,7 @@ fn persistent(config: &Config, database: &Tally) -> Persistent<Tally> {
 impl Kind for Persistent<Tally> {
     fn start(config: Config, database: &Tally) -> Result<Node<Self>, StartError> {
         let state = persistent(&config, database);
-        Node::start_persistent(config, state)
+        start_database(config, state)
     }
 
     fn restore(file: &[u8], config: Config, database: &Tally) -> Result<Node<Self>, StartError> {

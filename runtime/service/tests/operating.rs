@@ -7,7 +7,7 @@ use quorate_sim::{harness::eventually, ports::free_addresses};
 
 use crate::{
     common::{cluster, name, stop_all},
-    kinds::Counter,
+    kinds::{Counter, start_node},
 };
 
 /// Node 1 bootstraps a cluster at the first address, and any other node joins it at the second.
@@ -18,7 +18,7 @@ fn start(folder: &Path, addresses: &[String; 2], id: u64, data: &str) -> Node<Co
         1 => Config::new(&name(folder), id, data, [first]),
         _ => Config::joining(&name(folder), id, data, [first, (id, &addresses[1])]),
     };
-    Node::start(config.unwrap(), Counter(0)).unwrap()
+    start_node(config.unwrap(), Counter(0)).unwrap()
 }
 
 /// The length of the files in a data directory, without the archive.
@@ -95,10 +95,8 @@ fn a_compaction_shrinks_the_wal_and_keeps_the_state() {
     block_on(node.stop()).unwrap();
 }
 
-/// The two cases share a test because the second one serves as a timer: it takes as long as the promotion in
-/// the first would need to fail.
 #[test]
-fn a_promotion_waits_for_a_learner_that_is_down_but_a_reused_id_fails() {
+fn a_promotion_waits_for_a_learner_that_is_down() {
     let folder = tempfile::tempdir().unwrap();
     let addresses = free_addresses();
     let start = |id, data| start(folder.path(), &addresses, id, data);
@@ -115,7 +113,6 @@ fn a_promotion_waits_for_a_learner_that_is_down_but_a_reused_id_fails() {
     let learner_address = address();
     let promotion = thread::spawn(move || block_on(promoting.add(2, learner_address)));
     block_on(leader.watch().wait_for(|view| view.members == [1, 2])).unwrap();
-    assert_an_id_can_be_added_again_only_with_its_data_directory();
 
     let learner = start(2, "2");
     assert_eq!(promotion.join().unwrap(), Ok(()));
@@ -123,7 +120,8 @@ fn a_promotion_waits_for_a_learner_that_is_down_but_a_reused_id_fails() {
     stop_all(&[learner, leader]);
 }
 
-fn assert_an_id_can_be_added_again_only_with_its_data_directory() {
+#[test]
+fn a_removed_id_can_be_added_again_with_an_empty_directory() {
     let folder = tempfile::tempdir().unwrap();
     let addresses = free_addresses();
     let start = |id, data| start(folder.path(), &addresses, id, data);
@@ -139,21 +137,15 @@ fn assert_an_id_can_be_added_again_only_with_its_data_directory() {
     block_on(old.stop()).unwrap();
 
     let empty = start(2, "empty");
-    assert_eq!(block_on(leader.add(2, address())), Err(Error::ReusedId { node: 2 }));
-
-    // The stop fails if the node has already noticed that it is rejected.
-    let _ = block_on(empty.stop());
-
-    let old = start(2, "old");
-    block_on(old.watch().wait_for(|view| view.members == [1, 2] && !view.are_members_changing)).unwrap();
-    stop_all(&[old, leader]);
+    assert_eq!(block_on(leader.add(2, address())), Ok(()));
+    stop_all(&[empty, leader]);
 }
 
 #[test]
 fn a_sole_voter_does_not_wait_for_its_election_timeout() {
     let folder = tempfile::tempdir().unwrap();
     let config = cluster(folder.path(), 1).remove(0).with_election_timeout(Duration::from_secs(3_600));
-    let node = Node::start(config, Counter(0)).unwrap();
+    let node = start_node(config, Counter(0)).unwrap();
     // Otherwise the write would wait for an hour. The first calls may come before the node's first timer.
     assert!((0..10_000).any(|_| block_on(node.status()).unwrap().role != Role::Follower));
     assert_eq!(block_on(node.write(5)), Ok(5));

@@ -1,9 +1,9 @@
 //! A state that is too large for the limit of its log.
 
-use quorate_service::{Config, Error, Node, block_on};
+use quorate_service::{Config, Error, block_on};
 
 use crate::{
-    kinds::{Kind, in_memory},
+    kinds::{Kind, in_memory, start_node},
     logged::logged,
 };
 
@@ -19,7 +19,7 @@ fn a_node_warns_once_when_its_state_outgrows_the_log_and_each_line_names_its_nod
     let mut config = Config::new("outgrown", 98, folder.path().join("data"), [(98, "127.0.0.1:0")]).unwrap();
     config.replica.raft.log_bytes_max = 100_000;
     config.replica.snapshot_log_bytes_min = 10_000;
-    let node = Node::start(config, in_memory()).unwrap();
+    let node = start_node(config, in_memory()).unwrap();
     let (session, first) = Kind::open_session(&node).unwrap();
     let write = |numbers: std::ops::RangeInclusive<u64>| {
         for number in numbers {

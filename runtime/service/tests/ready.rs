@@ -13,7 +13,10 @@ use quorate_service::{
     Replies, Role, Rows, block_on,
 };
 
-use crate::{common::cluster, kinds::Counter};
+use crate::{
+    common::cluster,
+    kinds::{Counter, start_database, start_node},
+};
 
 fn assert_metrics(node: &Node<Counter>, lines: &[&str]) {
     let page = block_on(node.metrics()).unwrap();
@@ -25,7 +28,7 @@ fn assert_metrics(node: &Node<Counter>, lines: &[&str]) {
 #[test]
 fn a_broken_node_reports_no_leader() {
     let folder = tempfile::tempdir().unwrap();
-    let node = Node::start(cluster(folder.path(), 1).remove(0), Counter(0)).unwrap();
+    let node = start_node(cluster(folder.path(), 1).remove(0), Counter(0)).unwrap();
     assert_eq!(block_on(node.write(Counter::POISON)), Err(Error::Unknown));
     assert!(matches!(block_on(node.ended()), Ended::Broken(_)));
 
@@ -47,7 +50,7 @@ fn a_broken_node_reports_no_leader() {
 fn node_zero_counts_as_a_leader() {
     let folder = tempfile::tempdir().unwrap();
     let config = Config::new("zero", 0, folder.path().join("0"), [(0, "127.0.0.1:0")]).unwrap();
-    let node = Node::start(config, Counter(0)).unwrap();
+    let node = start_node(config, Counter(0)).unwrap();
     assert_eq!(block_on(node.write(1)), Ok(1));
 
     assert_metrics(&node, &["quorate_leader 0", "quorate_has_leader 1"]);
@@ -58,10 +61,10 @@ fn node_zero_counts_as_a_leader() {
 fn a_node_is_ready_from_its_quorum_until_its_stop() {
     let folder = tempfile::tempdir().unwrap();
     let mut configs = cluster(folder.path(), 2);
-    let first = Node::start(configs.remove(0), Counter(0)).unwrap();
+    let first = start_node(configs.remove(0), Counter(0)).unwrap();
     assert!(block_on(first.ready()).is_err());
 
-    let second = Node::start(configs.remove(0), Counter(0)).unwrap();
+    let second = start_node(configs.remove(0), Counter(0)).unwrap();
     for node in [&first, &second] {
         assert!((0..10).any(|_| block_on(node.write(1)).is_ok() && block_on(node.ready()).is_ok()));
     }
@@ -167,8 +170,7 @@ fn a_node_is_not_ready_while_its_database_hangs_in_sync() {
     let (release, released) = channel();
     let database =
         HangsInSync { metadata: BTreeMap::new(), has_applied: false, gate: Gate { reached, released } };
-    let node =
-        Node::start_persistent(cluster(folder.path(), 1).remove(0), Persistent::new(database)).unwrap();
+    let node = start_database(cluster(folder.path(), 1).remove(0), Persistent::new(database)).unwrap();
 
     block_on(node.write(())).unwrap();
     hangs.recv().unwrap();
@@ -180,7 +182,7 @@ fn a_node_is_not_ready_while_its_database_hangs_in_sync() {
 #[test]
 fn a_node_is_not_ready_while_a_local_read_hangs() {
     let folder = tempfile::tempdir().unwrap();
-    let node = Node::start(cluster(folder.path(), 1).remove(0), Counter(0)).unwrap();
+    let node = start_node(cluster(folder.path(), 1).remove(0), Counter(0)).unwrap();
     assert_eq!(block_on(node.write(1)), Ok(1));
 
     let (reached, hangs) = channel();

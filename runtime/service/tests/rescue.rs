@@ -6,17 +6,17 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use quorate_service::{Backup, BackupError, Config, Node, block_on};
+use quorate_service::{Backup, BackupError, Config, block_on};
 
 use crate::{
     common::{RESTORE_MARKER, cluster},
-    kinds::Counter,
+    kinds::{Counter, start_node},
 };
 
 /// The configuration and the data directory of a node that has stopped after writes of 5 and 7.
 fn stopped_node(folder: &Path) -> (Config, PathBuf) {
     let config = cluster(folder, 1).remove(0);
-    let node = Node::start(config.clone(), Counter(0)).unwrap();
+    let node = start_node(config.clone(), Counter(0)).unwrap();
     for number in [5, 7] {
         block_on(node.write(number)).unwrap();
     }

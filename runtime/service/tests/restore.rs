@@ -9,7 +9,7 @@ use quorate_service::{
 
 use crate::{
     common::{RESTORE_MARKER, cluster, stop_all},
-    kinds::Counter,
+    kinds::{Counter, start_node},
 };
 
 type Counters = Node<Sessions<Counter>>;
@@ -40,7 +40,7 @@ fn open_session(node: &Counters) -> Session<Counter> {
 
 /// A backup whose sum is 12.
 fn backup_of_twelve(folder: &Path) -> Backup {
-    let node = Node::start(single_node_config(folder, "source"), counter()).unwrap();
+    let node = start_node(single_node_config(folder, "source"), counter()).unwrap();
     block_on(node.write_plain(12)).unwrap();
     let backup = block_on(node.backup()).unwrap();
     block_on(node.stop()).unwrap();
@@ -56,7 +56,7 @@ fn a_session_from_before_a_backup_continues_and_a_later_one_expires() {
         block_on(node.write(Request::Once { session, number: 1, command })).unwrap()
     };
 
-    let old = Node::start(config.clone(), counter()).unwrap();
+    let old = start_node(config.clone(), counter()).unwrap();
     let earlier = open_session(&old).id;
     assert_eq!(write(&old, earlier, 5), Response::Reply(5));
 
@@ -65,7 +65,7 @@ fn a_session_from_before_a_backup_continues_and_a_later_one_expires() {
     let rescued = Backup::rescue(&config, counter()).unwrap();
 
     // This session is in neither backup.
-    let old = Node::start(config, counter()).unwrap();
+    let old = start_node(config, counter()).unwrap();
     let later = open_session(&old);
     assert_eq!(later.number, 0);
     block_on(old.stop()).unwrap();
@@ -91,7 +91,7 @@ fn a_client_of_a_first_restore_does_not_swallow_a_write_after_a_second_one() {
     // A restart does not make a node forget that it was restored.
     let config = single_node_config(folder.path(), "second");
     block_on(restore(&backup, &config).stop()).unwrap();
-    let second = Node::start(config, counter()).unwrap();
+    let second = start_node(config, counter()).unwrap();
     let mut fresh = open_session(&second);
     leftover.node = second.clone();
     assert_eq!(block_on(fresh.write(100)), Ok(112));
@@ -109,7 +109,7 @@ fn a_node_that_joins_a_restored_cluster_keeps_its_clients_apart_too() {
         [config.listen, single_node_config(folder.path(), "free").listen].map(|address| address.to_string());
     let nodes = (1..).zip(addresses.iter().map(String::as_str));
     let joined =
-        Node::start(Config::joining("new", 2, folder.path().join("2"), nodes).unwrap(), counter()).unwrap();
+        start_node(Config::joining("new", 2, folder.path().join("2"), nodes).unwrap(), counter()).unwrap();
     block_on(first.add(2, addresses[1].parse().unwrap())).unwrap();
 
     let mut fresh = open_session(&joined);
@@ -210,7 +210,7 @@ fn a_node_of_a_first_restore_does_not_stop_those_of_a_second_one() {
     stop_all(&first);
 
     // After this restart, the leftover node's incarnation is higher than that of its successor.
-    let leftover = Node::start(configs[2].clone(), counter()).unwrap();
+    let leftover = start_node(configs[2].clone(), counter()).unwrap();
 
     let second = [restore_again(0), restore_again(1)];
     assert!((0..100_000).any(|_| sum(&second[0]) == Ok(12) && second.iter().all(has_rejected_a_message)));

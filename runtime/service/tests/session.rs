@@ -11,7 +11,10 @@ use quorate_service::{
 };
 use serde::{Deserialize, Serialize};
 
-use crate::common::{Site, stop_all};
+use crate::{
+    common::{Site, stop_all},
+    kinds::start_node,
+};
 
 const LOG_BYTES: usize = 100_000;
 /// The most submissions that fit into two attempts if the session pauses after each rejection.
@@ -75,7 +78,7 @@ fn start(site: &Site, id: u64) -> Node<Sessions<Count>> {
     config.replica.raft.log_bytes_max = LOG_BYTES;
     config.replica.snapshot_log_bytes_min = 10_000;
     config.host.drain_max = Duration::from_millis(100);
-    Node::start(config, Sessions::new(Count(0))).unwrap()
+    start_node(config, Sessions::new(Count(0))).unwrap()
 }
 
 /// A session on the leader of two nodes, whose follower is down.

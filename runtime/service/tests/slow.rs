@@ -11,7 +11,7 @@ use quorate_service::{
     Config, Error, Node, SnapshotReader, SnapshotWriter, StateMachine, Status, Unreadable, block_on,
 };
 
-use crate::common::cluster;
+use crate::{common::cluster, kinds::start_node};
 
 /// A sum. Adding 0 blocks until the test releases it.
 struct Slow {
@@ -51,7 +51,7 @@ impl StateMachine for Slow {
 fn start(config: Config) -> (Node<Slow>, Gate) {
     let (begun_sender, begun) = channel();
     let (release, released) = channel();
-    let node = Node::start(config, Slow { sum: 0, begun: begun_sender, released }).unwrap();
+    let node = start_node(config, Slow { sum: 0, begun: begun_sender, released }).unwrap();
     (node, Gate { begun, _release: release })
 }
 

@@ -13,17 +13,16 @@ extern crate quorate_host_mutants as quorate_host;
 mod tests {
     pub(crate) mod common;
     pub(crate) mod dialer;
-    pub(crate) mod late_messages;
     pub(crate) mod leftover;
     pub(crate) mod network;
-    pub(crate) mod rejoin;
     pub(crate) mod replaced;
     pub(crate) mod restored;
     pub(crate) mod secured;
     pub(crate) mod seed;
-    pub(crate) mod simulation;
     pub(crate) mod site;
     pub(crate) mod stale_names;
+    pub(crate) mod stamps;
+    pub(crate) mod wal_ids;
 }
 
 use quorate_host::mutants;

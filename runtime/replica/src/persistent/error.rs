@@ -47,8 +47,9 @@ pub enum DatabaseError {
     },
     /// A new node has a database with data, which would be replaced or differ from that of the other nodes.
     #[error(
-        "the database of this new node is not empty. To start a cluster from its data, list this node as the only initial member, and let the \
-         others join with empty databases. If it is empty, implement `PersistentStateMachine::is_empty`"
+        "the database of this new node is not empty. To start a cluster from its data, list this node as the only initial member, call \
+         `Node::start_persistent_from_database` or `persistent::bootstrap` once, and let the others join with empty databases. If it is \
+         empty, implement `PersistentStateMachine::is_empty`"
     )]
     NotEmpty,
     /// The log belongs to an in-memory [`StateMachine`](crate::StateMachine).

@@ -4,7 +4,7 @@ use core::time::Duration;
 use std::collections::BTreeMap;
 
 use quorate_consistency::spec::{CounterOp, CounterRet};
-use quorate_machine::Tag;
+use quorate_machine::{NodeId, Tag};
 use quorate_replica::{Command, Event, Failure, Request, Response, SnapshotReader, StateMachine as _};
 use quorate_sim::{Answers, App, Call};
 
@@ -17,13 +17,16 @@ type Op = Call<CounterOp, CounterRet>;
 pub(crate) struct Client {
     pub(super) clients: Clients,
     pending: BTreeMap<Tag, PendingOp>,
+    /// Whether this is the node on which the operator has yet to create the cluster.
+    creates_cluster: bool,
     pub(super) lost_session: bool,
     pub(super) read_snapshot: bool,
 }
 
 impl Client {
-    pub(super) const fn new(clients: Clients) -> Self {
-        Self { clients, pending: BTreeMap::new(), lost_session: false, read_snapshot: false }
+    pub(super) fn new(clients: Clients, id: NodeId) -> Self {
+        let creates_cluster = clients == Clients::ReplacingDisks && id == NodeId(1);
+        Self { clients, creates_cluster, pending: BTreeMap::new(), lost_session: false, read_snapshot: false }
     }
 
     pub(super) fn has_pending_retry(&self) -> bool {
@@ -63,6 +66,12 @@ impl PendingOp {
 impl<K: Kind> App<Driven<K>> for Client {
     type Op = Op;
 
+    fn on_start(&mut self, answers: &mut Answers<'_, NodeCommand, Op>) {
+        if self.creates_cluster {
+            answers.submit(Command::NewCluster);
+        }
+    }
+
     fn on_client(
         &mut self,
         _: u64,
@@ -78,6 +87,9 @@ impl<K: Kind> App<Driven<K>> for Client {
             | Command::TransferLeadership(_)
             | Command::OkToStop(_)
             | Command::CheckReady
+            | Command::NewCluster
+            | Command::ReplaceVoterWal(..)
+            | Command::ReplaceLearnerWal(..)
             | Command::Compact => return,
             Command::Read(_) | Command::Snapshot => CounterOp::Read,
             Command::Write(Request::Plain(by)) => CounterOp::Add(*by),
@@ -119,6 +131,10 @@ impl<K: Kind> App<Driven<K>> for Client {
                 } else {
                     answers.fail(pending.process, Call::asked(pending.op));
                 }
+                return;
+            }
+            Event::Done { .. } => {
+                self.creates_cluster = false;
                 return;
             }
             Event::Broken(why) => panic!("{why}"),

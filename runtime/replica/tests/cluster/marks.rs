@@ -22,6 +22,7 @@ const ELECTED_IN_REPLAY: &str = "was elected while it replayed its log";
 const OWN_STATE: &str = "restarted with a state of its own";
 const ONE_CONTACT: &str = "became a voter with a contact list of one member";
 const TRANSFERRED: &str = "completed a leadership transfer";
+const NEW_DISK: &str = "voted with a disk that has replaced a lost one";
 /// Only the wrapper of a detached node observes this.
 pub(crate) const BY_LEASE: &str = "answered a read under a lease";
 const REPLAYED: &str = "compacted a long log before its start";
@@ -39,6 +40,7 @@ pub(super) const fn of(clients: Clients) -> &'static [&'static str] {
         Clients::InFewSessions => common_and![RETRIED, SESSION_LOST],
         Clients::InSession => common_and![RETRIED, IN_BATCHES, FULL],
         Clients::Reconfiguring => common_and![REPLACED, LEARNED, ONE_CONTACT, TRANSFERRED],
+        Clients::ReplacingDisks => &[SNAPSHOT, RESTORED, NEW_DISK],
         Clients::Plain | Clients::RetryingWithoutSession | Clients::LosingToken => common_and![],
     }
 }
@@ -66,8 +68,11 @@ pub(super) fn mark<K: Kind>(view: &View<'_, Cluster<K>>, step: &Step<'_, Cluster
 
     let is_learner = raft.members().learners().contains(&step.node);
     let has_joined = step.node.0 > 3 && raft.members().voters().contains(step.node);
+    let own = raft.identity().own;
+    let votes = raft.members().wal(own.node) == Some(own.wal) && raft.members().voters().contains(own.node);
 
     let reached = [
+        (NEW_DISK, votes && raft.identity().initial.is_empty()),
         (SNAPSHOT, counters.compactions > 0),
         (RESTORED, counters.restores > 0),
         (RESUBMITTED, counters.retries > 0),

@@ -32,6 +32,8 @@ use options::Options;
 use rescues::Rescues;
 use session_clients::SessionClients;
 
+use crate::lab::founded_image;
+
 pub(crate) type Counters = Sessions<Counter>;
 type SumQuery = fn(&Counters) -> i64;
 pub(crate) type NodeCommand = Command<Request<i64>, SumQuery>;
@@ -107,6 +109,8 @@ const SESSIONS: u64 = 1_000_000;
 const LARGE_STATE_BYTES: usize = 600;
 /// The stream of the plan's random numbers that [`with_long_logs`] draws from.
 const LONG_LOGS_STREAM: u64 = 0x6c6f_6e67;
+/// The stream of [`with_lost_disk`].
+const LOST_DISK_STREAM: u64 = 0x6c6f_7374;
 
 pub(crate) fn read_sum(counters: &Counters) -> i64 {
     counters.state().sum
@@ -124,6 +128,8 @@ pub(crate) enum Clients {
     /// They give up. They also replace members, and submit an operator's other commands. Three of the five
     /// nodes are initial members.
     Reconfiguring,
+    /// They give up. They also create the cluster, and replace lost disks, whose nodes return with empty ones.
+    ReplacingDisks,
     /// They retry it without a session, which is a bug.
     RetryingWithoutSession,
     /// They give up, and move to other nodes without their session token, which is a bug.
@@ -132,7 +138,7 @@ pub(crate) enum Clients {
 
 impl Clients {
     const fn give_up(self) -> bool {
-        matches!(self, Self::Plain | Self::Reconfiguring | Self::LosingToken)
+        matches!(self, Self::Plain | Self::Reconfiguring | Self::ReplacingDisks | Self::LosingToken)
     }
 }
 
@@ -168,7 +174,7 @@ impl<K: Kind> Subject for Cluster<K> {
         let mut raft = quorate_raft::Config::new(id, Voters::majority(known.map(NodeId)).unwrap());
         raft.lease_reads = options.uses_leases;
         options::draw_limits(&mut raft, plan, &mut rng);
-        if self.clients == Clients::Reconfiguring {
+        if matches!(self.clients, Clients::Reconfiguring | Clients::ReplacingDisks) {
             raft.snapshot_part_bytes_max = 200; // the members must fit into one chunk
         }
 
@@ -207,12 +213,24 @@ impl<K: Kind> Subject for Cluster<K> {
         (options, Box::new(recover))
     }
 
+    fn first_image(&self, id: NodeId, plan: &Plan) -> Image {
+        match self.clients {
+            Clients::ReplacingDisks => Image::default(),
+            Clients::Reconfiguring => founded_image(id, NodeSet::first(3).iter()),
+            _ => founded_image(id, NodeSet::first(plan.nodes).iter()),
+        }
+    }
+
     fn are_equivalent(&self, checkpoint: &Image, records: &Image) -> bool {
         driver::are_equivalent(checkpoint, records)
     }
 
-    fn app(&self, _: NodeId, _: &Plan) -> Client {
-        Client::new(self.clients)
+    fn survives_wipe(&self) -> bool {
+        self.clients == Clients::ReplacingDisks
+    }
+
+    fn app(&self, id: NodeId, _: &Plan) -> Client {
+        Client::new(self.clients, id)
     }
 
     fn command(&self, _: u64, rng: &mut Rng) -> NodeCommand {
@@ -230,6 +248,16 @@ impl<K: Kind> Subject for Cluster<K> {
                 id => Command::TransferLeadership(Some(NodeId(id))),
             },
             (0, Clients::Reconfiguring) if by % 32 == 6 => Command::CheckReady,
+            (0, Clients::Reconfiguring) if by % 32 == 9 => Command::NewCluster,
+            (0, Clients::Reconfiguring) if by % 32 == 10 => {
+                Command::ReplaceLearnerWal(NodeId(1 + rng.below(5)), "".into())
+            }
+            (0, Clients::Reconfiguring) if by % 32 == 11 => {
+                Command::ReplaceVoterWal(NodeId(1 + rng.below(5)), "".into())
+            }
+            (0, Clients::ReplacingDisks) if by % 4 != 0 => {
+                Command::ReplaceVoterWal(NodeId(1 + rng.below(3)), "".into())
+            }
             (0, Clients::Reconfiguring) if by % 16 == 7 => Command::Compact,
             (0, Clients::Reconfiguring) if by % 4 == 0 => Command::Change(replacement(rng)),
             (0, _) if by % 3 == 0 => Command::Snapshot,
@@ -241,6 +269,7 @@ impl<K: Kind> Subject for Cluster<K> {
                 _,
                 Clients::Plain
                 | Clients::Reconfiguring
+                | Clients::ReplacingDisks
                 | Clients::RetryingWithoutSession
                 | Clients::LosingToken,
             ) => Command::Write(Request::Plain(by as i64)),
@@ -290,7 +319,6 @@ impl<K: Kind> Subject for Cluster<K> {
                 node.machine().and_then(|machine| Some((machine.applied().0, machine.sum()?)))
             }),
             Box::new(Rescues::default()),
-            no_warnings::<Self>(|machine| machine.raft()),
             invariant("reads ask a quorum unless leases are on", |view: &View<'_, Self>, step| {
                 let node = view.node(step.node).and_then(|node| node.machine());
                 if node.is_some_and(|node| node.has_read_by_lease()) && !Options::of(view.plan()).uses_leases
@@ -300,6 +328,10 @@ impl<K: Kind> Subject for Cluster<K> {
                 Ok(())
             }),
         ];
+
+        if self.clients != Clients::ReplacingDisks {
+            invariants.push(no_warnings::<Self>(|machine| machine.raft()));
+        }
 
         // Long logs have too many unknown outcomes for this check.
         if !self.has_large_state {
@@ -382,6 +414,19 @@ pub(crate) fn five_nodes(seed: u64) -> Plan {
     let bounds =
         Bounds { nodes: 5..=5, disks_lost_max: 0, safety: Duration::from_secs(4), ..Bounds::default() };
     options::fit(generate::mix(seed, &bounds))
+}
+
+/// Three nodes, of which one loses its disk.
+pub(crate) fn with_lost_disk(seed: u64) -> Plan {
+    let bounds =
+        Bounds { nodes: 3..=3, disks_lost_max: 0, safety: Duration::from_secs(8), ..Bounds::default() };
+    let mut plan = options::fit(generate::mix(seed, &bounds));
+
+    let mut rng = Rng::new(plan.seed).fork(LOST_DISK_STREAM);
+    let at = Time::ZERO + rng.span(Duration::ZERO..plan.safety / 2);
+    let who = Who::Node(NodeId(1 + rng.below(3)));
+    plan.faults.push((Trigger::At(at), Fault::Wipe { who, down: rng.span(Duration::ZERO..plan.safety / 4) }));
+    plan
 }
 
 /// Gives a plan a steady load and few checkpoints. Each node crashes once more, in the second half.

@@ -24,11 +24,14 @@ use self::{
     database::Database,
     node::{Node, NodeCommand, NodeEvent},
 };
-use crate::cluster::{
-    self,
-    driver::{self, Driven, Start},
-    load::{self, FIRST_UNDER_LOAD},
-    options::{self, Options},
+use crate::{
+    cluster::{
+        self,
+        driver::{self, Driven, Start},
+        load::{self, FIRST_UNDER_LOAD},
+        options::{self, Options},
+    },
+    lab::founded_image,
 };
 
 /// The time between two commands of a steady load.
@@ -138,8 +141,7 @@ impl Subject for Cluster {
 
         let database = Database::new(bytes, is_flaky, rng.fork(id.0));
         let mut state = Persistent::new(database.clone());
-        let records = persistent::initialize(&mut state, &self.limits(id, plan), &owner(id)).unwrap();
-        assert!(records.is_empty(), "the WAL beside an empty database begins empty");
+        persistent::initialize(&mut state, &owner(id)).unwrap();
 
         database.disk.borrow_mut().lose_power(0);
         // Retries must end: a removed node never finds a leader, and they can overflow a tiny backlog again
@@ -176,6 +178,10 @@ impl Subject for Cluster {
 
     fn is_leader_event(&self, event: &NodeEvent) -> bool {
         matches!(event, Event::Role { role: Role::Leader, .. })
+    }
+
+    fn first_image(&self, id: NodeId, plan: &Plan) -> Image {
+        founded_image(id, NodeSet::first(if *self == Self::Fixed { plan.nodes } else { 3 }).iter())
     }
 
     fn are_equivalent(&self, checkpoint: &Image, records: &Image) -> bool {

@@ -2,11 +2,14 @@
 
 use core::error::Error;
 
-use quorate_machine::{Durable as _, NodeId, Rng};
-use quorate_raft::{Image, Index, LogId};
-use quorate_replica::persistent::{
-    Persistent,
-    offline::{Export, Import},
+use quorate_machine::{Durable as _, NodeId, Rng, Seed};
+use quorate_raft::{Image, Index, LogId, Voters};
+use quorate_replica::{
+    Config,
+    persistent::{
+        Persistent,
+        offline::{Export, Import},
+    },
 };
 use quorate_sim::{Invariant, View, harness::pick, invariant};
 
@@ -73,7 +76,9 @@ fn restore(
         import.write(&chunk)?;
     }
 
-    for record in import.finish(&owner(NodeId(id.0 + 1)))? {
+    let next = NodeId(id.0 + 1);
+    let config = Config::new(quorate_raft::Config::new(next, Voters::majority([next])?));
+    for record in import.finish(&config, &owner(next), Seed::from_parts(rng.draw(), 0))? {
         Node::absorb(&mut new_wal, record)?;
     }
     Ok((export.last, restored, new_wal))

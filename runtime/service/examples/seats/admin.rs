@@ -16,15 +16,22 @@ use super::{
 
 pub(crate) fn routes() -> Router<Node<Sessions<Hall>>> {
     Router::new()
+        .route("/cluster", post(new_cluster))
         .route("/ready", get(ready))
         .route("/status", get(status))
         .route("/metrics", get(metrics))
         .route("/members", get(members))
         .route("/members/{id}/ok-to-stop", get(ok_to_stop))
+        .route("/members/{id}/replace-disk", post(replace_disk))
         .route("/versions", get(versions))
         .route("/transfer", post(transfer))
         .route("/transfer/{id}", post(transfer))
         .route("/compact", post(compact))
+}
+
+async fn new_cluster(State(node): NodeState) -> Result<StatusCode, HttpError> {
+    node.new_cluster().await?;
+    Ok(StatusCode::NO_CONTENT)
 }
 
 /// For load balancers: 200 if this node is ready for clients, and otherwise 503 with the reason.
@@ -81,6 +88,16 @@ async fn versions(State(node): NodeState) -> Result<Json<Value>, HttpError> {
 
 async fn ok_to_stop(State(node): NodeState, Path(id): Path<u64>) -> Result<StatusCode, HttpError> {
     node.ok_to_stop(id).await?;
+    Ok(StatusCode::NO_CONTENT)
+}
+
+async fn replace_disk(
+    State(node): NodeState,
+    Path(id): Path<u64>,
+    address: String,
+) -> Result<StatusCode, HttpError> {
+    let Ok(address) = address.trim().parse() else { return Ok(StatusCode::BAD_REQUEST) };
+    node.replace_disk(id, address).await?;
     Ok(StatusCode::NO_CONTENT)
 }
 

@@ -149,13 +149,16 @@ impl IntoResponse for HttpError {
         let code = match self.0 {
             Error::NoLeader
             | Error::NotLeader { .. }
+            | Error::Waiting(_)
             | Error::NotAMember
             | Error::CatchingUp
             | Error::NotReady(_)
             | Error::Busy
             | Error::Stopped => StatusCode::SERVICE_UNAVAILABLE,
             Error::Unknown | Error::TransferTimedOut => StatusCode::GATEWAY_TIMEOUT,
-            Error::NeededForQuorum { .. } | Error::Refused(_) => StatusCode::CONFLICT,
+            Error::NeededForQuorum { .. } | Error::OtherRole { .. } | Error::Refused(_) => {
+                StatusCode::CONFLICT
+            }
             Error::Expired => StatusCode::GONE,
             Error::TooLarge { .. } => StatusCode::PAYLOAD_TOO_LARGE,
             Error::NotEncoded | _ => StatusCode::INTERNAL_SERVER_ERROR,

@@ -351,7 +351,7 @@ mod tests {
         let config = Config::new("test", 1, "unused", [(1, "localhost:1")]).unwrap().replica;
         let mut state = Persistent::new(Empty::default());
         let owner = Owner::new("test", NodeId(1), 0);
-        initialize(&mut state, &config, &owner, quorate_machine::Seed::random()).unwrap();
+        initialize(&mut state, &owner).unwrap();
         let applier = Applier::<_, fn(&Empty)>::open(state, config, &owner).unwrap();
         let state = applier.state();
 

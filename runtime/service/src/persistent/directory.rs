@@ -16,8 +16,8 @@ use quorate_journal::{Directory, Folder, FolderError, ReadOnlyFolder, conflict};
 use quorate_machine::{NodeId, Seed};
 use quorate_raft::{Image, RaftNode, Record, Term};
 use quorate_replica::persistent::{
-    DatabaseError, Owner, Persistent, PersistentStateMachine, initialize,
-    offline::{check_new, check_replaceable},
+    DatabaseError, Owner, Persistent, PersistentStateMachine, bootstrap, initialize,
+    offline::{check_bootstrap, check_initialize, check_replaceable},
 };
 use quorate_wire::Postcard;
 
@@ -72,12 +72,28 @@ pub(super) fn open<S: PersistentStateMachine>(
         return Err(BackupError::Interrupted { path: config.data.clone() }.into());
     }
 
-    let first = first.claim(|owner| check_new(state, &config.replica, owner).map(drop))?;
+    let first = first.claim(|owner| check_initialize(state, owner))?;
     let folder = first.lock()?;
     first.write(&folder, NEW)?;
-    let records = initialize(state, &config.replica, &first.owner(), Seed::random())?;
-    let origin = if records.is_empty() { None } else { Some(first.wal) };
-    first.begin_log(&folder, origin, records)
+    initialize(state, &first.owner())?;
+    first.begin_log(&folder, None, Vec::new())
+}
+
+/// Fills the directory of a new cluster, whose first state is the data in the database.
+pub(super) fn import<S: PersistentStateMachine>(
+    config: &Config,
+    state: &mut Persistent<S>,
+) -> Result<Owner, StartError> {
+    let first = FirstStart::inspect(config)?;
+    if first.has_marker || first.found.is_some_and(|link| link.state != NEW) {
+        return Err(BackupError::NotNew { path: config.data.clone() }.into());
+    }
+
+    let first = first.claim(|owner| check_bootstrap(state, &config.replica, owner))?;
+    let folder = first.lock()?;
+    first.write(&folder, NEW)?;
+    let records = bootstrap(state, &config.replica, &first.owner(), Seed::random())?;
+    first.begin_log(&folder, Some(first.wal), records)
 }
 
 /// Opens the directory for the files that the node keeps beside its log. Fails if the node may not start from it, or

@@ -77,6 +77,7 @@ fn main() -> ExitCode {
             seats::a_stalled_client_does_not_prevent_the_exit
         ),
         test("seats::bookings_survive_killed_nodes", seats::bookings_survive_killed_nodes),
+        test("seats::bookings_survive_a_lost_disk", seats::bookings_survive_a_lost_disk),
         test("seats::bookings_survive_a_rolling_restart", seats::bookings_survive_a_rolling_restart),
         test("typed_lines::counter_skips_bad_lines", typed_lines::counter_skips_bad_lines),
         test("typed_lines::machines_skips_bad_lines", typed_lines::machines_skips_bad_lines),

@@ -7,7 +7,7 @@ use quorate_service::{
 };
 use quorate_sim::harness::child;
 
-use crate::kinds::Counter;
+use crate::kinds::{Counter, start_node};
 
 const CRASHED: i32 = 77;
 
@@ -44,7 +44,7 @@ pub(crate) fn crash(arguments: &[&str]) {
 
 pub(crate) fn a_restore_can_be_retried_after_a_crash() {
     let folder = tempfile::tempdir().unwrap();
-    let old = Node::start(config(&folder.path().join("old")), Counter(0)).unwrap();
+    let old = start_node(config(&folder.path().join("old")), Counter(0)).unwrap();
     block_on(old.write(12)).unwrap();
     let backup = block_on(old.backup()).unwrap();
     block_on(old.stop()).unwrap();

@@ -45,6 +45,10 @@ fn start_node(id: usize, folder: &Path, http: &str, nodes: &[String]) -> Process
     process
 }
 
+fn create_cluster(http: &str) {
+    assert_eq!(client::ask(http, "POST", "/cluster").status, NO_CONTENT);
+}
+
 /// The nodes, and clients that book and free seats of their own.
 struct Service {
     processes: Vec<Process>,
@@ -66,6 +70,7 @@ impl Service {
 
         let processes =
             (0..NODES).map(|nth| start_node(nth + 1, folder.path(), &http[nth], &peers)).collect();
+        create_cluster(&http[0]);
 
         // In the quick tier, the clients stop once they are this far ahead of the test.
         let (changed_sender, changed) = mpsc::sync_channel(if is_full() { 1 << 20 } else { 10 });
@@ -121,15 +126,32 @@ pub(crate) fn bookings_survive_killed_nodes() {
     service.finish();
 }
 
+pub(crate) fn bookings_survive_a_lost_disk() {
+    let mut service = Service::start();
+    service.wait_for_changes();
+    service.processes[2].kill();
+    std::fs::remove_dir_all(service.folder.path().join("3")).unwrap();
+    service.restart(3);
+
+    let mut others = service.http[..2].iter().cycle();
+    eventually("the replacement", || {
+        let response =
+            client::exchange(others.next()?, "POST", "/members/3/replace-disk", "", &service.peers[2])?;
+        (response.status == NO_CONTENT).then_some(())
+    });
+    service.wait_for_changes();
+    service.finish();
+}
+
 /// The only member would otherwise elect itself, and offer all seats again.
 pub(crate) fn a_lost_disk_starts_no_cluster() {
     let folder = tempfile::tempdir().unwrap();
     let [http, peer] = free_addresses();
     let mut command = child("seats");
-    command.arg("1").arg(folder.path()).args([&http, &peer, "--no-bootstrap"]);
+    command.arg("1").arg(folder.path()).args([&http, &peer]);
     let _node = Process::server(&mut command);
 
-    let is_waiting = || client::ask(&http, "GET", "/ready").body.contains("empty data directory");
+    let is_waiting = || client::ask(&http, "GET", "/ready").body.contains("has found no cluster");
     eventually("the node waits", || is_waiting().then_some(()));
 }
 
@@ -160,6 +182,7 @@ fn book_on_a_new_cluster(paths: &[String]) -> BTreeMap<u16, usize> {
     crate::certificates::issue(folder.path(), "seats", NODES);
     let _nodes: Vec<_> =
         (0..NODES).map(|nth| start_node(nth + 1, folder.path(), &http[nth], peers)).collect();
+    create_cluster(&http[0]);
     eventually("a leader", || (client::ask(&http[0], "GET", "/ready").status == OK).then_some(()));
 
     let mut statuses = BTreeMap::new();

@@ -13,6 +13,7 @@ pub(crate) fn counter_skips_bad_lines() {
     command.current_dir(&directory).arg(ADDRESS);
 
     let (node, _) = Process::server(&mut command);
+    assert!(node.line().contains("`new`"));
     skips_bad_lines(node);
 }
 
@@ -30,6 +31,7 @@ fn skips_bad_lines(node: Process) {
     assert!(node.line().starts_with("not an integer"));
     assert!(node.ask("one").starts_with("not an integer"));
 
+    assert_eq!(node.ask("new"), "0");
     assert_eq!(node.ask("2\r"), "2");
     node.finish();
 }

@@ -12,6 +12,8 @@ use super::{
     database::{self, DatabaseV1, DatabaseV2, Disk},
 };
 
+use crate::kinds::{start_database, start_node};
+
 /// A deposit of 1 into the account `id`, which is safe to retry.
 #[derive(Clone, Copy)]
 pub(super) struct Deposit {
@@ -38,7 +40,7 @@ pub(super) trait SecondVersion: Program {
 
 impl Program for Sessions<bank_v1::Bank> {
     fn start(config: Config, _: Disk) -> Result<Node<Self>, StartError> {
-        Node::start(config, Self::new(bank_v1::Bank::default()))
+        start_node(config, Self::new(bank_v1::Bank::default()))
     }
 
     fn deposit(node: &Node<Self>, Deposit { session, number, id }: Deposit) -> Option<Reply> {
@@ -59,7 +61,7 @@ impl FirstVersion for Sessions<bank_v1::Bank> {
 impl Program for Sessions<bank_v2::Bank> {
     fn start(mut config: Config, _: Disk) -> Result<Node<Self>, StartError> {
         config.version = VERSION;
-        Node::start(config, Self::new(bank_v2::Bank::default()))
+        start_node(config, Self::new(bank_v2::Bank::default()))
     }
 
     fn deposit(node: &Node<Self>, Deposit { session, number, id }: Deposit) -> Option<Reply> {
@@ -87,7 +89,7 @@ impl SecondVersion for Sessions<bank_v2::Bank> {
 
 impl Program for Persistent<DatabaseV1> {
     fn start(config: Config, disk: Disk) -> Result<Node<Self>, StartError> {
-        Node::start_persistent(config, without_archive(DatabaseV1(disk)))
+        start_database(config, without_archive(DatabaseV1(disk)))
     }
 
     fn deposit(node: &Node<Self>, Deposit { session, number, id }: Deposit) -> Option<Reply> {
@@ -106,7 +108,7 @@ impl FirstVersion for Persistent<DatabaseV1> {
 impl Program for Persistent<DatabaseV2> {
     fn start(mut config: Config, disk: Disk) -> Result<Node<Self>, StartError> {
         config.version = VERSION;
-        Node::start_persistent(config, without_archive(DatabaseV2::open(disk).unwrap()))
+        start_database(config, without_archive(DatabaseV2::open(disk).unwrap()))
     }
 
     fn deposit(node: &Node<Self>, Deposit { session, number, id }: Deposit) -> Option<Reply> {

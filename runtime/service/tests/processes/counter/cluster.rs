@@ -29,6 +29,7 @@ impl Cluster {
         let folder = tempfile::tempdir().unwrap();
         let mut cluster = Self { processes: Vec::new(), addresses, setting, folder };
         cluster.processes = (1..=NODES).map(|id| cluster.start_process(id)).collect();
+        Client::new(cluster.folder(), 1).ask_until_known("new");
         cluster
     }
 
@@ -54,6 +55,12 @@ impl Cluster {
     pub(crate) fn wipe(&mut self, id: u64) {
         self.kill(id);
         fs::remove_dir_all(self.folder.path().join(id.to_string())).unwrap();
+    }
+
+    /// Tells the leader that the directory of this node is lost. `asked` is any other node.
+    pub(crate) fn replace_disk(&self, id: u64, asked: u64) {
+        let request = format!("replace {id} {}", self.addresses[index(id)]);
+        Client::new(self.folder(), asked).ask_until_known(&request);
     }
 
     pub(crate) fn restart(&mut self, id: u64) {

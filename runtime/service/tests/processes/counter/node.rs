@@ -70,7 +70,7 @@ pub(crate) fn run_node(arguments: &[&str]) {
     match *setting {
         // Small enough that restarted nodes find snapshots.
         "compact" => config.replica.snapshot_log_bytes_min = 5_000,
-        "rejoin" => config.rejoin = true,
+        "default" => {}
         _ => panic!("unknown setting: {setting}"),
     }
 
@@ -114,6 +114,10 @@ fn answer(node: &Node<Sessions<Numbers>>, line: &str) -> Result<i64, Error> {
             let nth = nth.parse().unwrap();
             let session = Session { node: node.clone(), id, number: nth, attempts_max: 10 };
             block_on(session.retry(Change::Add(number.parse().unwrap())))
+        }
+        ["new"] => block_on(node.new_cluster()).map(|()| 0),
+        ["replace", id, address] => {
+            block_on(node.replace_disk(id.parse().unwrap(), address.parse().unwrap())).map(|()| 0)
         }
         ["sum"] => block_on(node.read(|numbers| numbers.state().sum)),
         ["register"] => block_on(node.read(|numbers| numbers.state().register)),

@@ -1,4 +1,4 @@
-//! Each node is wiped in turn, and gets requests before it has rejoined. It then applies the commands of its lost
+//! Each node is wiped in turn, and gets requests before it is replaced. It then applies the commands of its lost
 //! directory again, because the log is never compacted here. The history must be linearizable.
 
 use std::{
@@ -27,7 +27,7 @@ use super::{
 const ROUNDS: u64 = 5;
 
 pub(crate) fn each_client_gets_its_own_replies() {
-    let mut cluster = Cluster::start("rejoin");
+    let mut cluster = Cluster::start("default");
     let load = Load { folder: cluster.folder(), ..Load::default() };
     for id in 1..=NODES {
         load.visit(id, || {});
@@ -48,7 +48,10 @@ pub(crate) fn each_client_gets_its_own_replies() {
             cluster.wipe(id);
             cluster.kill(other);
             cluster.restart(id);
-            load.visit(id, || cluster.restart(other));
+            load.visit(id, || {
+                cluster.restart(other);
+                cluster.replace_disk(id, other);
+            });
         }
     });
 

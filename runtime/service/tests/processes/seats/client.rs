@@ -92,7 +92,7 @@ pub(crate) fn put_concurrently(node: &str, paths: &[String], body: &str) -> Vec<
 }
 
 /// Returns `None` if the node is down or was killed before it answered.
-fn exchange(node: &str, method: &str, path: &str, headers: &str, body: &str) -> Option<Response> {
+pub(crate) fn exchange(node: &str, method: &str, path: &str, headers: &str, body: &str) -> Option<Response> {
     let mut stream = TcpStream::connect(node).ok()?;
     stream.write_all(encode(node, method, path, headers, body).as_bytes()).ok()?;
     receive(stream)
