@@ -7,7 +7,6 @@ pub mod design {}
 #[doc = include_str!("../docs/identifiers.md")]
 pub mod identifiers {}
 
-/// [Connections]: crate::guide::design#connections
 /// [an old copy]: quorate_machine::recovery#an-old-copy-of-a-disk
 #[doc = include_str!("../docs/design/lost-data-directories.md")]
 pub mod lost_data {}

@@ -20,9 +20,12 @@ fn start(lab: &mut TextLab, id: NodeId) {
     lab.start(id, (config, Texts::default())).unwrap();
 }
 
+/// Also lets a membership change complete.
 fn outcome(lab: &mut TextLab, tag: Tag) -> NodeEvent<Texts> {
-    lab.run(12 * SECOND);
-    lab.take_events().into_iter().map(|(_, event)| event).find(|event| event.tag() == Some(tag)).unwrap()
+    let mut events = core::iter::from_fn(|| lab.next_event(12 * SECOND)).map(|(_, event)| event);
+    let outcome = events.find(|event| event.tag() == Some(tag)).unwrap();
+    lab.run(SECOND);
+    outcome
 }
 
 /// Returns the failure of the command, if any.

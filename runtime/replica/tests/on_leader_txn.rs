@@ -121,7 +121,9 @@ fn start_first_saga(lab: &mut Lab<OnLeader<Executor>>) -> (NodeId, saga::Key) {
     }
 
     let tag = lab.submit(IDS[0], Command::NewCluster);
-    assert!(matches!(lab.next_event(Duration::from_secs(1)), Some((_, Event::Done { tag: done })) if done == tag));
+    assert!(
+        matches!(lab.next_event(Duration::from_secs(1)), Some((_, Event::Done { tag: done })) if done == tag)
+    );
 
     let (leader, _) = lab.next_event(Duration::from_secs(10)).unwrap();
     lab.submit(leader, Command::Machine(executor::Command::Start { plan: "order", input: "".into() }));

@@ -163,7 +163,7 @@ impl Workload for InMemory {
 
     fn start(&mut self, lab: &mut Lab<Self::Node>, id: NodeId) {
         let is_first_start = lab.disk(id).is_none_or(|image| image.incarnation == 0);
-        if lab.disk(id).is_none() {
+        if is_first_start {
             lab.replace_disk(id, founded_image(id, IDS));
         }
         lab.start(id, (config(id), Sessions::new(Sink::default()))).unwrap();

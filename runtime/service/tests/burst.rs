@@ -176,6 +176,7 @@ async fn a_large_write_on_a_narrow_link_keeps_the_leader() {
 async fn the_only_responsive_follower_can_forward_a_large_write() {
     let folder = tempfile::tempdir().unwrap();
     let mut nodes = start(folder.path(), NARROW_LINK).await;
+    while nodes[2].read(|_| ()).await.is_err() {}
     nodes.pop().unwrap().stop().await.unwrap();
     assert_large_write_keeps_the_leader(&nodes, Role::Follower).await;
 

@@ -474,15 +474,15 @@ async fn a_row_that_cannot_be_decoded_fails_its_stream_at_the_sender() {
     let addresses = free_addresses::<2>();
     let path = directory.path();
     let nodes = [(1, &addresses[0][..]), (2, &addresses[1][..])];
-    let start = |config: Result<Config, _>, counts| {
-        let mut config = config.unwrap();
-        let disk = Tables { counts, ..Tables::default() };
-        config.host.drain_max = Duration::from_millis(1); // `add` never ends
-        start_database(config, Persistent::new(Db::open(Bug::BadRow, Arc::new(disk.into()), 0))).unwrap()
+    let database = |counts| {
+        Persistent::new(Db::open(Bug::BadRow, Arc::new(Tables { counts, ..Tables::default() }.into()), 0))
     };
 
-    let leader = start(Config::new(&name(path), 1, path.join("1"), [nodes[0]]), [("a".into(), 1)].into());
-    let joining = start(Config::joining(&name(path), 2, path.join("2"), nodes), Counts::new());
+    let mut config = Config::new(&name(path), 1, path.join("1"), [nodes[0]]).unwrap();
+    config.host.drain_max = Duration::from_millis(1); // `add` never ends
+    let leader = Node::start_persistent_from_database(config, database([("a".into(), 1)].into())).unwrap();
+    let config = Config::joining(&name(path), 2, path.join("2"), nodes).unwrap();
+    let joining = Node::start_persistent(config, database(Counts::new())).unwrap();
     let add = async { while leader.add(2, addresses[1].parse().unwrap()).await.is_err() {} };
     let failure =
         async { while leader.metrics().await.unwrap().contains("\nquorate_streams_failed_total 0\n") {} };

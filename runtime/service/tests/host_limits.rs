@@ -114,7 +114,11 @@ fn a_late_node_gets_a_snapshot<S: Kind>() {
         config.replica.raft.log_keep_entries = 0;
     }
 
-    let mut nodes = vec![start::<S>(&configs[0]), start::<S>(&configs[1])];
+    let mut nodes: Vec<_> = configs.iter().map(start::<S>).collect();
+    let late = nodes.pop().unwrap();
+    assert_eq!(count_names(&late), 0);
+    stop_all([&late]);
+
     for length in 300..320 {
         write(&nodes[0], length).unwrap();
     }

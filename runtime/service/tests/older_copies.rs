@@ -2,13 +2,12 @@
 
 use std::{fs, path::PathBuf};
 
-use quorate_service::{Broken, Ended, Error, MemberProgress, Node, Persistent, Seen, Sessions, block_on};
+use quorate_service::{Broken, Ended, Error, Node, Persistent, RunError, Seen, Sessions, block_on};
 use quorate_sim::harness::{copy_directory, eventually};
 
 use crate::{
     common::{Site, stop_all},
     kinds::{InMemory, Kind, retry},
-    logged::{logged, wait_for_line},
     tally::Tally,
 };
 
@@ -72,6 +71,8 @@ fn the_newest_copy_stops<K: Kind>() {
     }
     stop_all(nodes.iter().rev());
 
+    // With its marks, the newest node would stop the other two.
+    let _ = fs::remove_file(newest.path("").join("MARKS"));
     first.restore(first_copy);
     second.restore(second_copy);
     let nodes = [&first, &second].map(Member::start::<K>);
@@ -114,59 +115,35 @@ fn the_node_with_the_newest_copy_of_a_database_stops() {
     the_newest_copy_stops::<Persistent<Tally>>();
 }
 
-fn a_restored_follower_is_reported<K: Kind>() {
-    logged();
+fn a_restored_follower_stops<K: Kind>() {
     let site = Site::new();
     let [first, second, mut third] = ALL.map(|id| Member::new(&site, id));
     let nodes = [&first, &second].map(Member::start::<K>);
-    let follower = third.start::<K>();
-    write(&follower, "kept");
-    block_on(follower.stop()).unwrap();
+    let run_and_write = |third: &Member<'_>, name| {
+        let follower = third.start::<K>();
+        write(&follower, name);
+        block_on(follower.stop()).unwrap();
+    };
+    run_and_write(&third, "kept");
     let copy = third.copy();
 
-    // An election lets the follower catch up, so each attempt restores the copy again.
-    let (leader, progress) = eventually("a loss under one leader", || {
-        let follower = third.start::<K>();
-        write(&follower, "lost");
-        block_on(follower.stop()).unwrap();
+    // A node reports its records at the latest when it starts again.
+    run_and_write(&third, "later");
+    run_and_write(&third, "latest");
+    third.restore(copy);
 
-        third.restore(Tally::default());
-        *third.database.tables() = copy.tables().clone();
-        third.copy();
-        wait_for_loss(&nodes, &third)
-    });
-
-    let held = format!("only up to {}", progress.match_index);
-    wait_for_line(&["WARN", "node 3 has lost entries", &held, &format!("node={leader}")]);
+    let ended = block_on(third.start::<K>().ended());
+    assert!(matches!(&ended, Ended::Failed(error) if matches!(**error, RunError::OldCopy(_))), "{ended}");
+    assert_eq!(names(&nodes[0]), ["kept", "later", "latest"]);
     stop_all(&nodes);
 }
 
-/// Starts the third node, and returns the leader and what it reports once that has fallen. `None` if a new
-/// leader is elected first.
-fn wait_for_loss<K: Kind>(nodes: &[Node<K>; 2], third: &Member<'_>) -> Option<(u64, MemberProgress)> {
-    let progress = |node: &Node<K>| block_on(node.members()).unwrap()[2].progress;
-    let (leader, id) = nodes.iter().zip(ALL).find(|(node, _)| progress(node).is_some())?;
-    let term = block_on(leader.status()).unwrap().term;
-    let acknowledged = progress(leader)?.match_index;
-
-    let follower = third.start::<K>();
-    let fallen = eventually("a report, an election or a catch-up", || {
-        let now = progress(leader);
-        if block_on(leader.status()).unwrap().term != term || acknowledged == 0 {
-            return Some(None);
-        }
-        now.filter(|now| now.match_index < acknowledged).map(Some)
-    });
-    block_on(follower.stop()).unwrap();
-    Some((id, fallen?))
+#[test]
+fn a_follower_with_an_older_state_in_memory_stops() {
+    a_restored_follower_stops::<Sessions<InMemory>>();
 }
 
 #[test]
-fn a_follower_with_an_older_state_in_memory_is_logged_and_lags() {
-    a_restored_follower_is_reported::<Sessions<InMemory>>();
-}
-
-#[test]
-fn a_follower_with_an_older_database_is_logged_and_lags() {
-    a_restored_follower_is_reported::<Persistent<Tally>>();
+fn a_follower_with_an_older_database_stops() {
+    a_restored_follower_stops::<Persistent<Tally>>();
 }

@@ -88,7 +88,6 @@ struct Leftover<K: Kind> {
     node: Node<K>,
     /// The writes that were sent to its cluster.
     sent: Writes,
-    is_corrupt: bool,
 }
 
 /// Whether a client waits for the outcome of its write.
@@ -324,12 +323,9 @@ impl<K: Kind> Run<K> {
     }
 
     fn stop_leftover(&mut self) {
-        let Some(Leftover { node, sent, is_corrupt, .. }) = self.leftover.take() else { return };
+        let Some(Leftover { node, sent, .. }) = self.leftover.take() else { return };
         assert_applied_once(block_on(node.read_stale(K::counts)).unwrap_or_default(), &sent);
-
-        // Its database may be ahead of its WAL. If it has become the leader by now, it has noticed that.
-        let stopped = block_on(node.stop());
-        assert!(stopped.is_ok() || is_corrupt, "{stopped:?}");
+        block_on(node.stop()).unwrap();
     }
 
     /// Returns the ids of the nodes that have run.
@@ -369,12 +365,12 @@ impl<K: Kind> Run<K> {
             self.name.push('n');
         }
 
-        let has_leftover = !self.one_in(3);
+        // A node with a corrupt WAL does not start.
+        let has_leftover = !self.one_in(3) && !self.members[&ids[kept]].is_corrupt;
         if has_leftover {
-            let Member { config, database, is_corrupt, .. } = &self.members[&ids[kept]];
+            let Member { config, database, .. } = &self.members[&ids[kept]];
             let node = K::start(config.clone(), database).unwrap();
-            self.leftover =
-                Some(Leftover { id: ids[kept], node, sent: self.sent.clone(), is_corrupt: *is_corrupt });
+            self.leftover = Some(Leftover { id: ids[kept], node, sent: self.sent.clone() });
         }
 
         self.mark(has_leftover && keeps_name, "a leftover node ran under the same cluster name");

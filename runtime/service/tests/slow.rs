@@ -71,7 +71,7 @@ fn wait_for_six_election_timeouts(folder: &std::path::Path, election_timeout: Du
     config.replica.raft.outcome_timeout = election_timeout * 6;
     config.replica.give_up_after = election_timeout * 6;
     let (alone, _gate) = start(config);
-    assert_eq!(block_on(alone.write(1)), Err(Error::NoLeader));
+    assert!(matches!(block_on(alone.write(1)), Err(Error::Waiting(_))));
     block_on(alone.stop()).unwrap();
 }
 

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use quorate_machine::{Lab, NodeId};
 use quorate_quorum::Voters;
-use quorate_replica::on_leader::{Config, Event, OnLeader};
+use quorate_replica::on_leader::{Command, Config, Event, OnLeader};
 use quorate_txn::saga::{self, Executor, Plan, Report, Step, executor};
 
 use crate::primitives::stored;
@@ -28,7 +28,13 @@ fn start_and_pay(lab: &mut Lab<OnLeader<Executor>>, paid: &[u64]) -> Vec<String>
         let Event::Machine(executor::Event::Run(run)) = event else { continue };
         calls.push(format!("{} {:?} {:?}", run.step, run.input, run.takes.get("flight").unwrap()));
         if paid.contains(&run.key.saga.number) {
-            lab.submit(NODE, executor::Command::Report { key: run.key, report: Report::Done("paid".into()) });
+            lab.submit(
+                NODE,
+                Command::Machine(executor::Command::Report {
+                    key: run.key,
+                    report: Report::Done("paid".into()),
+                }),
+            );
         }
     }
     calls

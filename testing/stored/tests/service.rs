@@ -177,19 +177,44 @@ async fn assert_restored_cluster_continues(stored: &Stored) {
     stop(&nodes).await;
 }
 
-/// Node 3 has bootstrapped another cluster of the same name. A node that ignored its stored cluster id would
-/// accept it.
+/// Node 3 belongs to another cluster of the same name, which also has no id in Raft. A node that ignored its stored cluster
+/// id would accept it.
 #[tokio::test]
 async fn a_stored_cluster_id_keeps_other_clusters_out() {
     let data = copy("1be35dc3/restored");
     let addresses = addresses([1, 2, 3]);
-    let nodes = [(1, &addresses[..2]), (2, &addresses[..2]), (3, &addresses[..])].map(|(id, addresses)| {
-        Node::start(config("restored", data.path(), id, addresses), Sessions::new(Lines::default())).unwrap()
-    });
-    expect(&nodes[..2], &[], &lines(&["third session"])).await;
+    let state = || Sessions::new(Lines::default());
+    let nodes =
+        [1, 2].map(|id| Node::start(config("restored", data.path(), id, &addresses[..2]), state()).unwrap());
+    let other =
+        Node::start_from(&backup("1be35dc3"), config("restored", data.path(), 3, &addresses), state())
+            .unwrap();
+    expect(&nodes, &[], &lines(&["third session"])).await;
 
     let added = soon(nodes[0].add(3, addresses[2].1.parse().unwrap())).await;
     assert_eq!(added, Err(Error::OtherCluster { node: 3 }));
 
+    stop(&nodes).await;
+    stop(&[other]).await;
+}
+
+#[tokio::test]
+async fn a_lost_disk_is_replaced_in_a_stored_cluster() {
+    let data = copy("117ec2b6/service");
+    std::fs::remove_dir_all(data.path().join("4")).unwrap();
+    let addresses = addresses([1, 3, 4]);
+    let start =
+        |id| Node::start(config("service", data.path(), id, &addresses), Sessions::new(Lines::default()));
+    let nodes = [1, 3, 4].map(|id| start(id).unwrap());
+
+    soon(async {
+        for node in nodes[..2].iter().cycle() {
+            if node.replace_learner_disk(4, addresses[2].1.parse().unwrap()).await.is_ok() {
+                break;
+            }
+        }
+    })
+    .await;
+    expect(&nodes, &SESSIONS, &lines(&["after the backup"])).await;
     stop(&nodes).await;
 }

@@ -1,13 +1,17 @@
 //! A saga executor that runs on Raft's leader.
 
+use core::mem;
+
 use quorate_machine::{Lab, NodeId};
-use quorate_replica::on_leader::{Config, Event, OnLeader};
+use quorate_replica::on_leader::{Command, Config, Event, OnLeader};
 use quorate_txn::saga::{self, Executor, Plan, Step, executor};
 
 use super::{EventOf, Started, Trial, Workload, check, payload, raft};
 
 #[derive(Default)]
-struct Cluster;
+struct Cluster {
+    is_created: bool,
+}
 
 impl Workload for Cluster {
     type Machine = OnLeader<Executor>;
@@ -22,11 +26,14 @@ impl Workload for Cluster {
         };
 
         lab.start(id, config)?;
+        if !mem::replace(&mut self.is_created, true) {
+            lab.submit(id, Command::NewCluster);
+        }
         Ok(())
     }
 
-    fn commands(_: &Self::Machine, number: usize) -> Vec<executor::Command> {
-        vec![executor::Command::Start { plan: "plan", input: payload(number) }]
+    fn commands(_: &Self::Machine, number: usize) -> Vec<Command<executor::Command>> {
+        vec![Command::Machine(executor::Command::Start { plan: "plan", input: payload(number) })]
     }
 
     fn is_success(_: NodeId, event: &EventOf<Self>) -> bool {

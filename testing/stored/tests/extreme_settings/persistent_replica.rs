@@ -1,6 +1,6 @@
 //! A replica whose state is in a database.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, mem};
 
 use quorate_machine::{Lab, NodeId};
 use quorate_replica::{
@@ -18,6 +18,7 @@ type Read = fn(&Words);
 struct Cluster {
     /// Each holds the database of its node, which survives a crash.
     appliers: BTreeMap<NodeId, Applier<Words, Read>>,
+    is_created: bool,
 }
 
 impl Workload for Cluster {
@@ -44,11 +45,14 @@ impl Workload for Cluster {
 
         let owner = Owner::new("cluster", id, 1);
         if previous.is_none() {
-            initialize(&mut state, &config, &owner).unwrap();
+            initialize(&mut state, &owner).unwrap();
         }
 
         let applier = Applier::open(state, config, &owner).unwrap();
         lab.start(id, applier.setup())?;
+        if !mem::replace(&mut self.is_created, true) {
+            lab.submit(id, detached::Command::Ask(Command::NewCluster));
+        }
         self.appliers.insert(id, applier);
         Ok(())
     }
