@@ -67,11 +67,6 @@ impl Driver {
             First(gossip::Event::Replaced { by }) => return Err(format!("{by:?} has the same id").into()),
             First(event) => self.routes.extend(event.route()),
             Second(event) if event.tag() == Some(console::TAG) => self.replies.send(event)?,
-            Second(raft::Event::Removed) => {
-                warn(
-                    "this directory is no member now. If the node was replaced, start it from its new directory",
-                );
-            }
             Second(event) => {
                 let response = self.map.lock().expect("no panic").observe(&event)?;
                 if let Some(command) = response {
