@@ -246,8 +246,6 @@ impl World {
     }
 }
 
-<<<<<<< HEAD
-=======
 /// A bank takes the commands of two-phase commit without their wrapper.
 fn for_a_bank(input: Shared) -> InputOf<Outside<Commit>> {
     match input {
@@ -261,14 +259,6 @@ fn for_a_bank(input: Shared) -> InputOf<Outside<Commit>> {
     }
 }
 
-fn tag_of(event: &Event) -> Option<Tag> {
-    match event {
-        Event::Decided { tag, .. } | Event::Noted { tag } | Event::Refused { tag, .. } => Some(*tag),
-        Event::Recovered { .. } | Event::Prepare { .. } | Event::Finish { .. } => None,
-    }
-}
-
->>>>>>> 838521cc (Let the examples create a cluster and replace a disk only on request)
 #[test]
 fn a_lost_computer_blocks_nobody_if_the_coordinator_runs_on_a_leader() {
     use std::collections::BTreeSet;

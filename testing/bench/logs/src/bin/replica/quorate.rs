@@ -6,7 +6,7 @@ use std::{collections::VecDeque, process};
 
 use bytes::Bytes;
 use quorate_machine::Stepper;
-use quorate_raft::{ClusterId, Identity, Image, Peer, Stage, WalId};
+use quorate_raft::Image;
 use quorate_replica::{
     Command, Config, Durable as _, Effect, Event, Machine, NodeId, RaftConfig, Replica, Role, Seed,
     SnapshotReader, SnapshotWriter, StateMachine, Tag, Ticket, Time, Unreadable, Voters,
@@ -120,14 +120,6 @@ impl Leader for Network {
     }
 }
 
-/// The WAL of a node whose cluster has just been created.
-fn founded_image(id: NodeId) -> Image {
-    let peer = |node: NodeId| Peer { node, wal: WalId(100 + node.0) };
-    let initial = IDS.map(peer).into();
-    let identity = Identity { own: peer(id), stage: Stage::Admitted, cluster: ClusterId(9), initial };
-    Image { identity: Some(identity), ..Image::default() }
-}
-
 struct Driver {
     id: NodeId,
     node: Stepper<Node>,
@@ -149,7 +141,6 @@ impl Driver {
         // Each node lowers its snapshot threshold by a quarter on average.
         let snapshot_log_bytes_min = WRITES_PER_SNAPSHOT * (ENTRY_BYTES + u64::from(command_bytes)) * 4 / 3;
         let config = Config { snapshot_log_bytes_min, ..Config::new(raft) };
-<<<<<<< HEAD
         let node =
             Node::recover((config, Counter(0)), Image::default(), Seed::from_parts(id.0 + 1, 0), Time::ZERO)?;
         let mut node = Stepper::new(node);
@@ -157,15 +148,6 @@ impl Driver {
             node.submit(Time::ZERO, Command::NewCluster);
         }
         Ok(Self { id, node, network, clients: VecDeque::new() })
-=======
-        let node = Node::recover(
-            (config, Counter(0)),
-            founded_image(id),
-            Seed::from_parts(id.0 + 1, 0),
-            Time::ZERO,
-        )?;
-        Ok(Self { id, node: Stepper::new(node), network, clients: VecDeque::new() })
->>>>>>> c16d3c9e (Describe first starts and lost disks for operators of a service)
     }
 
     async fn run(mut self, mut inbox: mpsc::UnboundedReceiver<Request>) -> Result<(), Problem> {

@@ -34,7 +34,6 @@ pub(crate) fn config(options: &NodeOptions) -> Result<Config, Problem> {
     Ok(config)
 }
 
-<<<<<<< HEAD
 pub(crate) fn run<S: Store>(options: &NodeOptions, node: Node<S>) -> Result<(), Problem> {
     let runtime = Builder::new_current_thread().enable_time().build()?;
 
@@ -45,12 +44,6 @@ pub(crate) fn run<S: Store>(options: &NodeOptions, node: Node<S>) -> Result<(), 
             Err(error) => return Err(error.into()),
         }
     }
-=======
-pub(crate) fn run<S: Store>(node: Node<S>) -> Result<(), Problem> {
-    let runtime = Builder::new_current_thread().enable_time().build()?;
-    // All nodes are in a temporary directory of this run. After a restart, the cluster exists and this fails.
-    let _ = runtime.block_on(node.new_cluster());
->>>>>>> c16d3c9e (Describe first starts and lost disks for operators of a service)
     serve(Service { node, runtime })
 }
 
