@@ -122,6 +122,20 @@ async fn a_store_that_names_its_last_segment_keeps_its_keys() {
     assert_keys_are_kept("cd0c4a20/store", 1, &more).await;
 }
 
+/// Its log does not name the initial members, so new nodes could form a second cluster with it.
+#[tokio::test]
+async fn a_store_without_a_wal_id_rejects_another_list_of_members() {
+    let data = copy("cd0c4a20/store");
+    let identity = Identity { cluster: "quorate".into(), node: NodeId(1) };
+    let peers = addresses([1, 2, 3]).map(|(id, address)| (NodeId(id), address.parse().unwrap()));
+    let config = NodeConfig::new(identity, data.path().join("1"), any_port(), BTreeMap::from(peers));
+    let error = Node::start(config.unwrap()).await.unwrap_err();
+    assert!(
+        matches!(error, StartError::Open(OpenError::Folder(FolderError::OtherMembers { .. }))),
+        "{error}"
+    );
+}
+
 #[tokio::test]
 async fn a_dump_is_restored() {
     assert_dump_is_restored("1be35dc3/store.dump").await;
