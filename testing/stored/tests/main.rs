@@ -14,6 +14,7 @@ mod on_leader;
 mod paxos_wal_ids;
 mod persistent;
 mod primitives;
+mod raft_wal_ids;
 mod rejoin;
 mod runner;
 mod running;

@@ -32,7 +32,9 @@ pub(super) fn config(id: NodeId, trial: &mut Trial) -> Config {
 }
 
 #[derive(Default)]
-struct Cluster;
+struct Cluster {
+    is_requested: bool,
+}
 
 impl Workload for Cluster {
     type Machine = RaftNode;
@@ -45,11 +47,12 @@ impl Workload for Cluster {
         if let Some(bytes) = trial.get("max_message_bytes") {
             builder = builder.max_message_bytes(bytes);
         }
-        if let (Some(stamp), NodeId(1)) = (trial.get("rejoin_stamp"), id) {
-            builder = builder.rejoin(stamp);
-        }
 
         lab.start(id, builder)?;
+        if !self.is_requested {
+            self.is_requested = true;
+            lab.submit(id, Command::NewCluster);
+        }
         Ok(())
     }
 
