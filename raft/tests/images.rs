@@ -8,7 +8,7 @@ use quorate_raft::{
     node::{Builder, Command, Event, RaftNode},
 };
 
-use crate::node::{A, B, C, SECOND, add, builder, node, outcome};
+use crate::node::{A, B, C, SECOND, add, builder, cluster, node, outcome};
 
 const fn id(term: u64, index: u64) -> LogId {
     LogId { term: Term(term), index: Index(index) }
@@ -148,6 +148,14 @@ fn only_a_higher_term_discards_an_incomplete_snapshot() {
         RaftNode::absorb(&mut image, Record::Vote { term, vote: Some(B) }).unwrap();
         assert_eq!(image.partial.is_some(), is_kept, "a vote in term {term}");
     }
+}
+
+#[test]
+pub(crate) fn tables_that_omit_the_identity_are_rejected() {
+    let lab = cluster(|builder| builder);
+    let image = Image { identity: None, ..lab.disk(B).unwrap().clone() };
+    let started = builder(B).start(image, Seed::from_parts(1, 0), Time::ZERO);
+    assert_eq!(started.err(), Some(RecoverError::IdentityMissing));
 }
 
 /// The first node is then started with the wrong list, which the membership in its snapshot overrides.

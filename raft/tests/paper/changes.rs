@@ -384,7 +384,8 @@ fn a_rebuilt_snapshot_keeps_the_members() {
     assert_eq!(&rebuilt, snapshot);
 
     let base = snapshot.last;
-    let image = Image { term: base.term, base, snapshot: Some(rebuilt), ..Image::default() };
+    let identity = stored.identity.clone();
+    let image = Image { identity, term: base.term, base, snapshot: Some(rebuilt), ..Image::default() };
     let builder = Builder::new(id(1), [(id(1), "")]).expect("one voter");
     let raft = builder.start(image, Seed::from_parts(0, 0), Time::ZERO).expect("a valid image");
     assert_eq!(raft.members(), lab.raft(id(1)).members());
