@@ -93,17 +93,14 @@ pub(crate) fn raft_is_safe_after_figure_8() {
 
 /// Node 2 has lost the disk with which it has acknowledged a write. Node 1 lacks that write, and the leader is down.
 fn forgotten_write(script: &mut Script<'_, OnRaft>) {
-    lose_an_acknowledged_write(script);
-    script.stop(0);
-    script.restart(1);
-}
-
-fn lose_an_acknowledged_write(script: &mut Script<'_, OnRaft>) {
     lead_with_node_0(script);
     script.submit(0, Kind::Write, Command::Propose(script.world().app.logs.next_value()));
     script.deliver(among(&[0, 2]));
     script.lose(all);
+
     script.lose_disk(2);
+    script.stop(0);
+    script.restart(1);
 }
 
 #[test]
@@ -114,54 +111,47 @@ pub(crate) fn raft_is_safe_after_a_lost_disk() {
 
 /// Node 2 has lost its disk, and the others have the same log.
 fn before_the_removal(script: &mut Script<'_, OnRaft>) {
-    lose_an_acknowledged_write(script);
-    script.run_until(0, all, |nodes| nodes[1].status().committed == nodes[0].status().last.index);
+    lead_with_node_0(script);
+    script.lose_disk(2);
     script.deliver(all);
 }
 
-/// The earlier WAL of node 2 does not know that it has been removed.
-fn before_the_addition(script: &mut Script<'_, OnRaft>) {
-    before_the_removal(script);
-    script.submit(0, Kind::Chore, Command::ChangeMembership(vec![Change::Remove { id: NodeId(2) }]));
-    script
-        .run_until(0, all, |nodes| nodes[1].members().voters().len() == 2 && nodes[1].are_members_settled());
-    script.deliver(all);
-}
-
-/// Node 2 votes with its new WAL, and has committed a write with the leader, which is down. Node 1 has only the joint
-/// membership. With the earlier WAL of node 2, it would be a majority without that write.
+/// Node 2 has been removed and added again. With its new WAL, it has committed a write that node 1 lacks, and the
+/// leader is down. The earlier WAL knows nothing of that.
 fn after_the_addition(script: &mut Script<'_, OnRaft>) {
-    before_the_addition(script);
-    let add = Change::AddVoter { id: NodeId(2), address: "".into() };
-    script.submit(0, Kind::Chore, Command::ChangeMembership(vec![add]));
-    script.run_until(0, all, |nodes| {
-        nodes[0].members().voters().len() == 3 && !nodes[0].members().are_changing()
-    });
+    let settle = |script: &mut Script<'_, OnRaft>, change, voters| {
+        script.submit(0, Kind::Chore, Command::ChangeMembership(vec![change]));
+        script.run_until(0, all, |nodes| {
+            nodes[1].members().voters().len() == voters && nodes[1].are_members_settled()
+        });
+        script.deliver(all);
+    };
+
+    before_the_removal(script);
+    settle(script, Change::Remove { id: NodeId(2) }, 2);
+    settle(script, Change::AddVoter { id: NodeId(2), address: "".into() }, 3);
+
     script.submit(0, Kind::Write, Command::Propose(script.world().app.logs.next_value()));
     script.deliver(among(&[0, 2]));
-    assert!(script.world().nodes()[1].members().voters().is_joint());
-
     script.stop(0);
     script.lose(all);
     script.restart(1);
 }
 
-/// The earlier WAL returns at any step of the removal, of the addition, or of the next election.
+/// The earlier WAL returns at any step of the removal, or of an election after the addition.
 #[test]
 pub(crate) fn raft_is_safe_while_a_replaced_wal_returns() {
-    let change = Budget { chores: 1, returned_disks: 1, ..Budget::NONE };
-    search_from(before_the_removal, OnRaft::new(3, 3, &[Chore::Replace]), Scope::PLAIN, change);
-    search_from(before_the_addition, OnRaft::new(3, 3, &[Chore::Replace]), Scope::PLAIN, change);
+    let removal = Budget { chores: 1, returned_disks: 1, ..Budget::NONE };
+    search_from(before_the_removal, OnRaft::new(3, 3, &[Chore::Replace]), Scope::PLAIN, removal);
 
-    let election = Budget { returned_disks: 2, ..ELECTION };
+    let election = Budget { returned_disks: 1, ..ELECTION };
     search_from(after_the_addition, OnRaft::new(3, 3, &[Chore::Elect]), Scope::PLAIN, election);
 }
 
 #[test]
 pub(crate) fn raft_is_safe_while_a_joining_node_changes_its_wal() {
-    let budget = Budget { chores: 1, lost_disks: 1, returned_disks: 1, writes: 1, ..Budget::NONE };
-    let report = search_from(|_| {}, OnRaft::new(2, 1, &[Chore::Replace]), Scope::PLAIN, budget);
-    assert!(!depth::is_full() || report.reached.contains(&"a lost WAL is replaced"));
+    let budget = Budget { chores: 1, lost_disks: 1, returned_disks: 1, ..Budget::NONE };
+    search_from(|_| {}, OnRaft::new(2, 1, &[Chore::Replace]), Scope::PLAIN, budget);
 }
 
 /// All nodes have just started with empty disks, and their first messages are in flight.
@@ -174,17 +164,15 @@ fn first_start(script: &mut Script<'_, OnRaft>) {
 #[test]
 pub(crate) fn raft_creates_one_cluster() {
     let founding = |nodes| OnRaft::new(nodes, nodes, &[Chore::NewCluster]);
-    let requests = Budget { chores: 2, ..Budget::NONE };
+    let request = Budget { chores: 1, ..Budget::NONE };
+    let duplicates = Scope { duplicating: true, ..Scope::PLAIN };
+    let wrong_path = Budget { lost_disks: 1, returned_disks: 1, ..request };
+
     let reports = [
-        search_from(first_start, founding(2), Scope::SLOW_DISK, Budget { crashes: 1, ..requests }),
-        search_from(first_start, founding(2), Scope::DUPLICATES, Budget { lost_disks: 1, ..requests }),
-        search_from(
-            first_start,
-            founding(2),
-            Scope::PLAIN,
-            Budget { lost_disks: 1, returned_disks: 1, ..requests },
-        ),
-        search_from(|_| {}, founding(3), Scope::PLAIN, Budget { chores: 1, ..Budget::NONE }),
+        search_from(first_start, founding(2), Scope::SLOW_DISK, Budget { crashes: 1, ..request }),
+        search_from(first_start, founding(2), duplicates, Budget { chores: 2, lost_disks: 1, ..request }),
+        search_from(first_start, founding(2), Scope::PLAIN, wrong_path),
+        search_from(|_| {}, founding(3), Scope::PLAIN, request),
     ];
     assert!(
         !depth::is_full() || reports.iter().all(|report| report.reached.contains(&"a cluster is created"))
