@@ -97,22 +97,19 @@ fn leads(node: &Log) -> bool {
     node.role() == Role::Leader
 }
 
-/// Nodes 0 and 2 commit a write that node 1 misses.
-fn write_without_node_1(script: &mut Script<'_, OnPaxos>) {
+fn write(script: &mut Script<'_, OnPaxos>) {
     script.submit(0, Kind::Write, Command::Propose(script.world().app.logs.next_value()));
-    script.deliver(among(&[0, 2]));
-    script.lose(all);
 }
 
-/// Node 0 leads. Node 2 has lost the disk with which it has acknowledged a write, and node 1 has caught up.
+/// Node 0 leads. Node 2 has lost the disk with which it has acknowledged a write.
 fn before_the_removal(script: &mut Script<'_, OnPaxos>) {
     first_start(script);
     script.run_until(0, all, |nodes| leads(nodes[0]));
     script.deliver(all);
 
-    write_without_node_1(script);
+    write(script);
+    script.deliver(all);
     script.lose_disk(2);
-    script.run_until(0, all, |nodes| nodes[1].status().committed == nodes[0].status().last.index);
     script.deliver(all);
 }
 
@@ -137,7 +134,9 @@ fn after_the_addition(script: &mut Script<'_, OnPaxos>) {
     script.run_until(0, all, |nodes| leads(nodes[0]) && nodes[0].voters().len() == 3);
     script.deliver(all);
 
-    write_without_node_1(script);
+    write(script);
+    script.deliver(among(&[0, 2]));
+    script.lose(all);
     script.stop(0);
     script.restart(1);
     script.restart(2);

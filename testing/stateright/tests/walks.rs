@@ -38,12 +38,15 @@ fn raft(scale: u32) {
 }
 
 fn paxos_log(scale: u32) {
-    walk(OnPaxos::new(3, 3, &[]), FAULTS, 400, 300 * scale, &[NO_SNAPSHOT]);
-    walk(OnPaxos::new(4, 3, &[Compact, ChangeMembers]), FAULTS, 500, 200 * scale, &[]);
+    let with_returns = Budget { returned_disks: 2, ..WITH_LOST_DISKS };
+    walk(OnPaxos::new(3, 3, &[]), FAULTS, 400, 300 * scale, &[NO_SNAPSHOT, "a lost WAL is replaced"]);
+    walk(OnPaxos::new(3, 3, &[NewCluster, Replace]), with_returns, 500, 200 * scale, &[NO_SNAPSHOT]);
+    walk(OnPaxos::new(4, 3, &[Compact, ChangeMembers]), with_returns, 500, 200 * scale, &[]);
 }
 
 fn registers(scale: u32) {
-    walk(Swaps::varied(3), FAULTS, 200, 1_000 * scale, &[]);
+    walk(Swaps::varied(3), FAULTS, 200, 800 * scale, &[]);
+    walk(Swaps::at_first_start(3), Budget { returned_disks: 2, ..WITH_LOST_DISKS }, 300, 200 * scale, &[]);
 }
 
 fn store(scale: u32) {

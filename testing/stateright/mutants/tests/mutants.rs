@@ -12,6 +12,7 @@ mod tests {
     pub(crate) mod commit;
     pub(crate) mod logs;
     pub(crate) mod paxos;
+    pub(crate) mod paxos_wals;
     pub(crate) mod prepared;
     pub(crate) mod raft;
     pub(crate) mod registers;
