@@ -21,7 +21,7 @@ use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
 use crate::{
     encoding::{encode, values},
-    node::{MessageOf, Node, Protocol, START},
+    node::{ImageOf, MessageOf, Node, Protocol, START},
 };
 
 /// The number of steps after which the rest of an input is ignored.
@@ -98,6 +98,11 @@ pub(crate) trait Member:
 
     fn new(id: NodeId, choice: Choice) -> Self;
 
+    /// The disk with which this node begins a run. A wipe leaves an empty one.
+    fn first_disk(&self) -> ImageOf<Self> {
+        Default::default()
+    }
+
     fn submit(
         &mut self,
         machine: &mut Self::Machine,
@@ -172,14 +177,16 @@ impl<P: Member> Cluster<P> {
             cut_to: 0,
             stalled_disks: 0,
         };
-        cluster.nodes = choice.ids().map(|id| cluster.new_node(id)).collect();
+        cluster.nodes = choice.ids().map(|id| cluster.new_node(id, P::first_disk)).collect();
         cluster
     }
 
     /// No two starts in a run have the same seed.
-    fn new_node(&self, id: NodeId) -> Node<P> {
+    fn new_node(&self, id: NodeId, disk_of: fn(&P) -> ImageOf<P>) -> Node<P> {
         let seed = id.0 << 32 | u64::from(self.steps) << 16;
-        Node::new(id, P::new(id, self.choice), seed, self.now)
+        let member = P::new(id, self.choice);
+        let disk = disk_of(&member);
+        Node::with_disk(id, member, disk, seed, self.now)
     }
 
     fn play(&mut self, turn: Turn<MessageOf<P>, P::Action>) {
@@ -217,7 +224,7 @@ impl<P: Member> Cluster<P> {
             Turn::Crash { node, lost } => self.node(node).crash(now, lost.into()),
             Turn::Wipe { node } => {
                 let id = self.node(node).id();
-                *self.node(node) = self.new_node(id);
+                *self.node(node) = self.new_node(id, |_| Default::default());
             }
         }
     }

@@ -19,7 +19,7 @@ const CHECKPOINT_RECORDS_MAX: u32 = 1 << 20;
 pub(crate) type MessageOf<P> = <<P as Protocol>::Machine as Machine>::Message;
 type RecordOf<P> = <<P as Protocol>::Machine as Machine>::Record;
 type EventOf<P> = <<P as Protocol>::Machine as Machine>::Event;
-type ImageOf<P> = <<P as Protocol>::Machine as Durable>::Image;
+pub(crate) type ImageOf<P> = <<P as Protocol>::Machine as Durable>::Image;
 
 /// The configuration of one node, and the checks of its protocol. The value survives a crash.
 pub(crate) trait Protocol {

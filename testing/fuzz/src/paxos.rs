@@ -5,7 +5,10 @@ use core::time::Duration;
 use quorate_machine::{
     Durable as _, Effect, EffectOf, Input, Machine as _, NodeId, OutboxOf, Seed, Tag, Time,
 };
-use quorate_paxos::log::{Body, Command, Config, Event, Image, Index, Log, Message};
+use quorate_paxos::{
+    identity::{ClusterId, Identity, Peer, Stage, WalId},
+    log::{Body, Command, Config, Event, Image, Index, Log, Message},
+};
 use quorate_quorum::Voters;
 use serde::{Deserialize, Serialize};
 
@@ -45,6 +48,8 @@ pub enum Action {
     ChangeVoters(u8),
     /// Changes the voters to a joint quorum of the current ones and this set of nodes.
     JoinVoters(u8),
+    /// Asks for a new cluster.
+    NewCluster,
 }
 
 struct Caller {
@@ -88,10 +93,19 @@ impl Member for Caller {
         Self { config, is_persistent, delivered: Index::ZERO, committed: Index::ZERO, received_max: 0 }
     }
 
+    /// The ids of the initial voters are all zero, so that forged messages without an envelope reach them.
+    fn first_disk(&self) -> Image {
+        let own = Peer { node: self.config.id, wal: WalId::ZERO };
+        let identity =
+            Identity { own, stage: Stage::Admitted, cluster: ClusterId::ZERO, initial: Vec::new() };
+        Image { identity: self.config.voters.contains(own.node).then_some(identity), ..Image::default() }
+    }
+
     fn submit(&mut self, log: &mut Log, now: Time, tag: Tag, action: Action, out: &mut OutboxOf<Log>) {
         let command = match action {
             Action::Propose(length) => Command::Propose(payload(length)),
             Action::ProposeAll(count) => Command::ProposeAll(vec![payload(1_u8); count.into()]),
+            Action::NewCluster => Command::NewCluster,
             Action::Read => Command::Read,
             Action::Compact { behind, chunks } => {
                 let upto = Index(self.delivered.0.saturating_sub(behind.into()));

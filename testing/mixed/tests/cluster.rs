@@ -16,7 +16,7 @@ use crate::{
     messages,
     network::{Duplicate, Network},
     node::{Node, Report, Request, Start, Status, Version},
-    released,
+    paxos_wal_ids, released,
     settings::{Draw, NODES, Protocol, Settings},
     wal_ids,
 };
@@ -127,16 +127,24 @@ impl Cluster {
 
     /// The release must open a WAL of Raft until a node is added, and never one whose membership it would misread.
     pub fn check_wal(&mut self, id: NodeId) {
-        if self.settings.protocol == Protocol::Paxos {
-            return;
-        }
+        let is_paxos = self.settings.protocol == Protocol::Paxos;
+        let reads = if is_paxos { released::reads_paxos_record } else { released::reads_raft_record };
+        let are_stored = if is_paxos { paxos_wal_ids::are_stored } else { wal_ids::are_stored };
 
         let wal = self.lab.disk(id).unwrap();
-        let readable = wal.iter().take_while(|record| released::reads_raft_record(record)).count();
+        let readable = wal.iter().take_while(|record| reads(record)).count();
         assert!(self.may_add || readable == wal.len(), "{id} has stored a record that the release lacks");
-        assert!(!wal_ids::are_stored(&wal[..readable]), "the release opens a prefix of the WAL of {id}");
-        if wal_ids::are_stored(wal) {
+        assert!(!are_stored(&wal[..readable]), "the release opens a prefix of the WAL of {id}");
+        if are_stored(wal) {
             self.coverage.count_unreadable("stored membership");
+        }
+    }
+
+    /// Where this message has WAL ids, if anywhere.
+    fn wal_ids_in(&self, message: &[u8]) -> Option<&'static str> {
+        match self.settings.protocol {
+            Protocol::Raft | Protocol::FixedRaft => wal_ids::in_message(message),
+            Protocol::Paxos => paxos_wal_ids::in_message(message),
         }
     }
 
@@ -244,16 +252,14 @@ impl Cluster {
             Report::SnapshotNeeded { upto } => self.compact(id, upto),
             Report::Removed => self.mark(Mark::Removal, id),
             Report::Received(packet) => {
-                if self.settings.protocol != Protocol::Paxos {
-                    assert_eq!(wal_ids::in_message(&packet.bytes), None, "the release decodes WAL ids");
-                }
+                assert_eq!(self.wal_ids_in(&packet.bytes), None, "the release decodes WAL ids");
                 let kind = messages::check(self.settings.protocol, &packet.bytes);
                 self.coverage.count_message(packet.sender, kind);
             }
             Report::Undecodable(packet) => {
                 assert!(self.may_add, "{id} cannot decode {packet:?}{}", self.describe());
                 assert_eq!(self.servers[&id].version, Version::Released, "{id} cannot decode {packet:?}");
-                let place = wal_ids::in_message(&packet.bytes);
+                let place = self.wal_ids_in(&packet.bytes);
                 self.coverage.count_unreadable(place.expect("only WAL ids are new"));
             }
             Report::Succeeded(tag) => {

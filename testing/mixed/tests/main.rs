@@ -7,6 +7,7 @@ mod history;
 mod messages;
 mod network;
 mod node;
+mod paxos_wal_ids;
 mod recovery;
 mod released;
 mod settings;
@@ -50,6 +51,14 @@ fn raft_with_fixed_voters() {
 #[test]
 fn paxos_log() {
     sweep(Protocol::Paxos, &[Mark::Write, Mark::Read, Mark::Snapshot, Mark::Change], messages::PAXOS_KINDS);
+}
+
+#[test]
+fn paxos_log_with_additions_during_the_upgrade() {
+    let coverage = run_all(|seed| upgrade_carelessly(Protocol::Paxos, seed));
+    if seeds() == SEEDS {
+        coverage.assert_unreadable(paxos_wal_ids::PLACES);
+    }
 }
 
 /// Runs all seeds. The default seeds must reach these marks and send these kinds of message, from each version to the other.

@@ -40,6 +40,10 @@ pub fn reads_raft_record(bytes: &[u8]) -> bool {
     driver::try_decode::<released_raft::Record>(bytes).is_some()
 }
 
+pub fn reads_paxos_record(bytes: &[u8]) -> bool {
+    driver::try_decode::<released_paxos::log::Record>(bytes).is_some()
+}
+
 const fn prepare_raft(node: raft_node::RaftNode, _: &Start) -> raft_node::RaftNode {
     node
 }

@@ -1,5 +1,7 @@
 //! Simulated Paxos clusters.
 
+#[cfg(feature = "paxos")]
+mod envelopes;
 pub mod identities;
 pub mod log;
 #[cfg(feature = "paxos")]

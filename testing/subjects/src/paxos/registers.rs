@@ -31,9 +31,11 @@ use quorate_sim::{
 };
 
 pub use self::edges::seed_with_edge_cases;
-use super::identities::{
-    SAMPLE_ENVELOPE, SAMPLE_HELLO, SHARED_WAL, envelope_for, founded_with, is_on_disk, random_envelope,
-    random_hello, sample_identity,
+use super::{
+    envelopes::{
+        SAMPLE_ENVELOPE, SAMPLE_HELLO, envelope_for, random_envelope, random_hello, sample_identity,
+    },
+    identities::{SHARED_WAL, founded_with, is_on_disk},
 };
 use crate::{
     observe::events,

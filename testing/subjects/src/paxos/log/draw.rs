@@ -20,7 +20,7 @@ use quorate_sim::{
 
 use super::{VOTER_SETS, voter_set};
 use crate::{
-    paxos::identities::{envelope_for, random_envelope, random_hello},
+    paxos::envelopes::{envelope_for, random_envelope, random_hello},
     properties::{SettingsGenerator, bytes},
 };
 

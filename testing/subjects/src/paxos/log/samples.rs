@@ -11,7 +11,7 @@ use quorate_paxos::{
 };
 use quorate_quorum::Voters;
 
-use crate::paxos::identities::{SAMPLE_ENVELOPE, SAMPLE_HELLO, sample_identity};
+use crate::paxos::envelopes::{SAMPLE_ENVELOPE, SAMPLE_HELLO, sample_identity};
 
 const BALLOT: Ballot = Ballot { round: 3, node: NodeId(2) };
 const LAST: LogId = LogId { ballot: BALLOT, index: Index(300) };
