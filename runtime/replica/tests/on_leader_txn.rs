@@ -41,7 +41,7 @@ where
         panic!("no leader")
     };
     if let Some(first) = first {
-        lab.submit(leader, first);
+        lab.submit(leader, Command::Machine(first));
     }
     for _ in 0..COMMANDS {
         lab.submit(leader, Command::Machine(command()));
@@ -156,7 +156,7 @@ fn start_coordinator(lab: &mut Lab<OnLeader<Commit>>) -> NodeId {
     }
 
     let (leader, _) = lab.next_event(Duration::from_secs(10)).unwrap();
-    lab.submit(leader, commit::Command::CreateWal);
+    lab.submit(leader, Command::Machine(commit::Command::CreateWal));
     lab.run(Duration::from_secs(1));
     lab.take_events();
     leader

@@ -114,8 +114,9 @@ fn a_late_node_gets_a_snapshot<S: Kind>() {
         config.replica.raft.log_keep_entries = 0;
     }
 
-    let mut nodes: Vec<_> = configs.iter().map(start::<S>).collect();
-    let late = nodes.pop().unwrap();
+    let mut nodes = vec![start::<S>(&configs[0]), start::<S>(&configs[1])];
+    let database = Tally::default();
+    let late = S::start(configs[2].clone(), &database).unwrap();
     assert_eq!(count_names(&late), 0);
     stop_all([&late]);
 
@@ -123,7 +124,7 @@ fn a_late_node_gets_a_snapshot<S: Kind>() {
         write(&nodes[0], length).unwrap();
     }
 
-    nodes.push(start(&configs[2]));
+    nodes.push(S::start(configs[2].clone(), &database).unwrap());
     assert_eq!(count_names(&nodes[2]), 20);
     stop_all(&nodes);
 }

@@ -23,6 +23,7 @@ async fn names(node: &Node<Sessions<Hall>>) -> Vec<String> {
 async fn a_hall_keeps_its_bookings_and_takes_more() {
     assert_hall_continues("8d47aaad/seats").await;
     assert_hall_continues("117ec2b6/seats").await;
+    assert_hall_continues("be807ebb/seats").await;
 }
 
 async fn assert_hall_continues(stored: &str) {
