@@ -15,6 +15,7 @@ mod tests {
     pub(crate) mod dialer;
     pub(crate) mod leftover;
     pub(crate) mod network;
+    pub(crate) mod old_copies;
     pub(crate) mod replaced;
     pub(crate) mod restored;
     pub(crate) mod secured;
