@@ -33,7 +33,7 @@ async fn cluster_and_old_copy() -> (Cluster, PathBuf) {
 
 fn start_from(cluster: &mut Cluster, copy: &Path) -> Node {
     let mut config = cluster.config(1);
-    config.data = copy.to_owned();
+    config.data = copy.into();
     let listener = cluster.listener(1);
     cluster.open_with(config, listener).unwrap().start()
 }

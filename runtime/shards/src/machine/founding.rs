@@ -37,6 +37,7 @@ impl Founding {
 impl Node {
     /// Why this node takes no part in a cluster, if the cause is its write-ahead log (WAL) or that of a peer, and
     /// what an operator can do. Log a new result.
+    #[expect(clippy::wildcard_enum_match_arm, reason = "the other texts also fit shards")]
     pub fn waiting(&self) -> Option<String> {
         let reason = self.groups.get(&DIRECTORY)?.raft.waiting()?;
         // Raft's remedies name its own commands, and keep the id of a node that has lost its WAL.
