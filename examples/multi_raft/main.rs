@@ -15,7 +15,7 @@
 //! every other start says `start`. Without its directory, a node waits and says why. Correct its path. If the
 //! directory is lost, type `replace ID` into another node, and repeat that if that node stops before it has responded.
 //!
-//! The nodes and the number of groups are fixed: `Builder::within` is for groups that are created at run time. The
+//! The nodes and the number of groups are fixed: `quorate-shards` creates and moves groups at run time. The
 //! list of nodes and addresses names the cluster, so it must be the same on all of them. Peers are not authenticated,
 //! so the example accepts only loopback addresses. Each idle group sends its own heartbeats:
 //! `testing/bench/docs/shards.md` has that cost.

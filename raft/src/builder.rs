@@ -140,21 +140,24 @@ impl Builder {
         self
     }
 
-    /// For a group that an entry of the group `parent` creates, in a [`Fleet`](quorate_machine::Fleet) whose groups share
-    /// one write-ahead log (WAL). The new group needs no [`Command::NewCluster`](crate::Command::NewCluster), and starts
-    /// while a minority of its members is down. It has no effect on a group that has run on this node.
+    /// For a group that an entry of the group `parent` creates, in the same write-ahead log (WAL). It needs no
+    /// [`Command::NewCluster`](crate::Command::NewCluster). For `quorate-shards`; not part of the public API.
     ///
-    /// `members` must be the parent's membership as of that entry, so that all nodes name the same WALs. A node that has got
-    /// another WAL since is no member of the new group, until you remove it there and add it again. Never delete a group's
-    /// records while this node is a member of it.
+    /// This skips the rules that protect an empty image, so the caller must guarantee what they would check. All nodes
+    /// have the same initial members, with the same WALs in `members`. No member id starts twice from an empty image.
     ///
-    /// # Errors
-    /// If this node is one of the initial members, and `members` names no WAL for one of them.
-    pub fn within(mut self, parent: &Identity, members: &Members) -> Result<Self, MembersError> {
+    /// `None` if the parent is not admitted, or if this node is an initial member and `members` names no WAL for one of them.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn within(mut self, parent: &Identity, members: &Members) -> Option<Self> {
+        if parent.stage != Stage::Admitted {
+            return None;
+        }
+
         let mut initial = Vec::new();
         if self.config.voters.contains(self.config.id) {
             for &node in self.config.voters.ids() {
-                initial.push(members.peer(node).ok_or(MembersError::Unnamed { node })?);
+                initial.push(members.peer(node)?);
             }
         }
 
@@ -164,7 +167,7 @@ impl Builder {
         }
         self.inherited =
             Some(Identity { own: parent.own, stage: Stage::Admitted, cluster: parent.cluster, initial });
-        Ok(self)
+        Some(self)
     }
 
     /// In place of [`within`](Self::within), if 0.1.13 has created the parent: every member of this group has the WAL id
@@ -233,8 +236,9 @@ impl Builder {
     /// then add the others. It migrates existing data, or [continues after a lost
     /// majority](crate::guide::advanced_topics#starting-from-existing-state).
     ///
-    /// The `seed` gives the WAL and the cluster new ids, so nodes of the earlier cluster stay out. The log continues after `last`, or after index 1 of term 1 if that is later. If the state does not
-    /// come from a log, pass [`LogId::ZERO`]. A node does not start from only some of the records.
+    /// The `seed` gives the WAL and the cluster new ids, so nodes of the earlier cluster stay out. The log continues
+    /// after `last`, or after index 1 of term 1 if that is later. If the state does not come from a log, pass
+    /// [`LogId::ZERO`]. A node does not start from only some of the records.
     ///
     /// # Errors
     /// If the settings are invalid, or this node is not the only initial member. If `last` is so high that the

@@ -37,8 +37,9 @@ const RESTART: u64 = TERM_MASK + 1;
 
 /// Whether a WAL without an identity has promised nothing, so that it must draw an id.
 pub(crate) fn is_empty(image: &Image) -> bool {
-    let requests_barrier = image.incarnation & STATE_MASK == REQUESTING && image.last() == Index::ZERO;
-    requests_barrier || *image == Image::default()
+    let requests_barrier = image.incarnation & STATE_MASK == REQUESTING;
+    let has_never_run = image.incarnation == 0 && image.term == Term(0);
+    (requests_barrier || has_never_run) && image.last() == Index::ZERO
 }
 
 /// Whether the identity of a WAL has been dropped, for example by tables that were written for an earlier release.

@@ -209,3 +209,18 @@ fn an_empty_node_rejects_a_joint_list() {
     let started = Builder::from(config).start(Image::default(), Seed::from_parts(1, 0), Time::ZERO);
     assert_eq!(started.err(), Some(ConfigError::JointVoters.into()));
 }
+
+#[test]
+fn a_sole_member_survives_a_crash_at_each_step_of_its_first_start() {
+    for steps in 0..14 {
+        let mut lab = started(&[A]);
+        lab.submit(A, Command::NewCluster);
+        for _ in 0..steps {
+            lab.next_step(Time::MAX);
+        }
+
+        lab.start(A, listing(A, &[A])).unwrap();
+        lab.submit(A, Command::NewCluster);
+        assert!(writes(&mut lab, A, "x"), "after {steps} steps");
+    }
+}

@@ -2,7 +2,7 @@
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 use quorate_raft::{
-    Body, Effect, Image, Lab, LogId, Machine as _, MembersError, NodeId, Outbox, Record, Seed, Term, Time,
+    Body, Effect, Image, Lab, LogId, Machine as _, NodeId, Outbox, Record, Seed, Term, Time,
     node::{Builder, Change, Command, RaftNode},
 };
 
@@ -74,7 +74,14 @@ fn a_node_that_is_no_initial_member_joins_the_group() {
 fn an_initial_member_needs_a_wal_in_the_parent() {
     let parent = cluster(|builder| builder);
     let inherited = listing(A, &[A, D]).within(node(&parent, A).identity(), node(&parent, A).members());
-    assert_eq!(inherited, Err(MembersError::Unnamed { node: D }));
+    assert_eq!(inherited, None);
+}
+
+#[test]
+fn a_parent_that_waits_creates_no_group() {
+    let mut parent = cluster(|builder| builder);
+    parent.start(D, builder(D)).unwrap();
+    assert_eq!(builder(D).within(node(&parent, D).identity(), node(&parent, A).members()), None);
 }
 
 #[test]

@@ -2,7 +2,7 @@
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 use quorate_raft::{
-    Body, Durable as _, Envelope, Image, Lab, LogId, NodeId, Refusal, Seed, Waiting,
+    Body, Durable as _, Envelope, Image, Lab, LogId, NodeId, Refusal, Seed, Snapshot, Waiting,
     node::{Change, Command, Event, RaftNode},
 };
 
@@ -192,4 +192,54 @@ fn a_stray_message_of_another_upgraded_cluster_evicts_no_member() {
     assert!(writes(&mut second, C, "y"));
     assert_eq!(proposals(&second, C), ["y"]);
     assert_eq!(node(&second, A).members().voters().ids(), [A, B, C]);
+}
+
+#[test]
+pub(crate) fn a_request_that_a_live_cluster_has_refuted_creates_nothing_later() {
+    let mut lab = cluster(|builder| builder);
+    wipe(&mut lab, C);
+    assert!(matches!(outcome(&mut lab, C, Command::NewCluster), Event::Done { .. }));
+    lab.run(SECOND);
+
+    // Later, all hosts start without their volumes.
+    for id in [A, B, C] {
+        lab.crash(id);
+    }
+    lab.run(SECOND);
+    wipe(&mut lab, A);
+    wipe(&mut lab, B);
+    lab.start(C, builder(C)).unwrap();
+
+    assert!(!writes(&mut lab, A, "x"));
+    assert_eq!(node(&lab, C).waiting(), Some(Waiting::NewCluster));
+}
+
+/// Tables can return a snapshot without chunks for no snapshot.
+#[test]
+fn an_image_with_an_empty_snapshot_is_an_empty_wal() {
+    let mut lab = upgraded_cluster(|builder| builder);
+    lab.crash(B);
+    assert!(writes(&mut lab, A, "x"));
+    lab.crash(A);
+
+    let snapshot = Some(Snapshot::new(LogId::ZERO, Vec::new()));
+    swap_disk(&mut lab, C, Image { snapshot, ..Image::default() });
+    lab.start(B, builder(B)).unwrap();
+    assert!(!writes(&mut lab, B, "y"));
+}
+
+#[test]
+fn an_outdated_wal_reports_no_lost_majority_of_a_healthy_cluster() {
+    let mut lab = cluster(|builder| builder);
+    let outdated = lab.disk(C).unwrap().clone();
+    for (member, id) in [(A, C), (A, B), (B, A)] {
+        wipe(&mut lab, id);
+        lab.run(2 * SECOND);
+        remove_and_add(&mut lab, member, id);
+    }
+
+    swap_disk(&mut lab, C, outdated);
+    lab.run(10 * SECOND);
+    assert!(writes(&mut lab, A, "x"));
+    assert_eq!(node(&lab, C).waiting(), Some(Waiting::Replacement));
 }

@@ -80,7 +80,8 @@ impl Log {
     }
 
     fn has_lost_majority(&self) -> bool {
-        !self.voters().has_quorum(|voter| !self.has_other_wal(voter))
+        let has_lost_wal = |named| self.admission.has_lost_wal(self.clock.latest(), named);
+        !self.voters().has_quorum(|voter| !self.named(voter).is_some_and(has_lost_wal))
     }
 
     /// The outcome follows a record of its own, so that it also waits for that of an earlier request.

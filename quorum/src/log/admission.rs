@@ -124,7 +124,7 @@ impl Admission {
         let pledged: Vec<NodeId> = identity.initial.iter().map(|member| member.node).collect();
         let list = if pledged.is_empty() { list.to_vec() } else { pledged };
 
-        Self {
+        let mut admission = Self {
             identity,
             is_recorded,
             has_changed,
@@ -133,7 +133,13 @@ impl Admission {
             heard: Vec::new(),
             interval,
             request_at: Time::ZERO,
+        };
+
+        // No report will take a sole initial member to its next stage.
+        if admission.others().next().is_none() {
+            admission.advance(Time::ZERO);
         }
+        admission
     }
 
     /// The identity, which may not be durable yet.
@@ -228,6 +234,8 @@ impl Admission {
 
     fn advance(&mut self, now: Time) {
         match self.identity.stage {
+            // The request was a mistake. If it stayed, it could create a second cluster at any later start.
+            Stage::Requested if self.members(now).next().is_some() => self.enter(Stage::Empty),
             Stage::Empty | Stage::Requested => self.pledge(now),
             Stage::Pledged if self.is_founded(now) => self.enter(Stage::Admitted),
             Stage::Pledged | Stage::Admitted => {}
@@ -434,8 +442,16 @@ impl Admission {
         })
     }
 
-    /// What this node waits for, if it has no leader. An admitted one `has_lost_majority` if the voters without
-    /// [another WAL](Self::has_other_wal) are no quorum.
+    /// Whether `member` has [another WAL](Self::has_other_wal) that this cluster has not admitted. Otherwise that WAL may
+    /// have replaced the named one, in a membership that this node lacks.
+    pub fn has_lost_wal(&self, now: Time, member: Peer) -> bool {
+        let is_admitted =
+            |hello: &Hello| hello.stage == Stage::Admitted && hello.cluster == self.identity.cluster;
+        self.has_other_wal(now, member) && !self.report_of(now, member.node).is_some_and(is_admitted)
+    }
+
+    /// What this node waits for, if it has no leader. An admitted one `has_lost_majority` if the voters that have not
+    /// [lost their WALs](Self::has_lost_wal) are no quorum.
     pub fn waiting(&self, now: Time, has_lost_majority: bool) -> Option<Waiting> {
         match self.identity.stage {
             Stage::Empty | Stage::Requested => {

@@ -40,13 +40,14 @@ pub struct Identity {
     pub initial: Vec<Peer>,
 }
 
-/// How far a WAL is on its way into a cluster. It never returns to an earlier stage.
+/// How far a WAL is on its way into a cluster. From `Pledged` on, it never returns to an earlier stage.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Stage {
     /// It has promised nothing.
     Empty,
-    /// It has promised nothing, and has been given the command to create a new cluster.
+    /// It has promised nothing, and has been given the command to create a new cluster. It withdraws that request
+    /// once it hears from a member of any cluster.
     Requested,
     /// It has promised to create only this cluster, and waits for the same promise of the other initial members.
     Pledged,

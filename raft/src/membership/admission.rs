@@ -59,7 +59,8 @@ impl RaftNode {
     }
 
     fn has_lost_majority(&self) -> bool {
-        !self.membership.voters().has_quorum(|voter| !self.has_other_wal(voter))
+        let has_lost_wal = |named| self.admission.has_lost_wal(self.clock.latest(), named);
+        !self.membership.voters().has_quorum(|voter| !self.members().peer(voter).is_some_and(has_lost_wal))
     }
 
     /// The outcome follows a record of its own, so that it also waits for that of an earlier request.
@@ -78,7 +79,7 @@ impl RaftNode {
     /// Writes the identity if it has changed, and acts on its new stage.
     pub(crate) fn record_identity(&mut self, out: &mut Out) {
         let Some(identity) = self.admission.take_record() else { return };
-        self.membership.found(&identity);
+        self.membership.name_initial(&identity);
         self.persist(Record::Identity(identity), Mark::Identity, out);
 
         if self.admission.is_admitted() && self.election_timer.is_stopped() {

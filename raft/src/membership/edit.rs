@@ -41,7 +41,6 @@ fn refusal_of(error: &MembersError) -> Refusal {
         MembersError::AddressTooLong { bytes } => {
             Refusal::TooLarge { bytes, max: Members::ADDRESS_BYTES_MAX }
         }
-        MembersError::Unnamed { node } => Refusal::NotAMember { node },
         MembersError::Voters(QuorumError::Empty) => Refusal::NoOtherVoter,
         MembersError::Voters(_) => Refusal::TooManyVoters,
     }

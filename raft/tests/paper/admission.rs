@@ -166,7 +166,7 @@ pub(crate) fn a_member_or_another_pledge_prevents_a_pledge() {
         }
         waiter.hear(from, stage, OTHER_CLUSTER);
         waiter.hear(3, Stage::Empty, ClusterId::ZERO);
-        assert_eq!(waiter.stage(), Stage::Requested, "node {from} is {stage:?}");
+        assert!(waiter.stage() < Stage::Pledged, "node {from} is {stage:?}");
     }
 }
 

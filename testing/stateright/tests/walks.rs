@@ -26,14 +26,15 @@ const FAULTS: Budget = Budget {
 const WITH_LOST_DISKS: Budget = Budget { lost_disks: 2, ..FAULTS };
 
 const NO_SNAPSHOT: &str = "a snapshot is restored";
+const NO_REPLACEMENT: &str = "a lost WAL is replaced";
 
 /// How many times as many walks the large searches take.
 const LARGE: u32 = 10;
 
 fn raft(scale: u32) {
     let with_returns = Budget { returned_disks: 2, ..WITH_LOST_DISKS };
-    walk(OnRaft::new(3, 3, &[Elect]), FAULTS, 400, 400 * scale, &[NO_SNAPSHOT, "a lost WAL is replaced"]);
-    walk(OnRaft::new(3, 3, &[NewCluster, Replace]), with_returns, 500, 300 * scale, &[NO_SNAPSHOT]);
+    walk(OnRaft::new(3, 3, &[Elect]), FAULTS, 400, 400 * scale, &[NO_SNAPSHOT, NO_REPLACEMENT]);
+    walk(OnRaft::new(3, 3, &[NewCluster]), with_returns, 500, 300 * scale, &[NO_SNAPSHOT, NO_REPLACEMENT]);
     walk(OnRaft::new(4, 3, &[Elect, Compact, ChangeMembers]), with_returns, 500, 200 * scale, &[]);
 }
 

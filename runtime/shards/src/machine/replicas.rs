@@ -122,7 +122,6 @@ impl Node {
         let mut parent = directory.identity().clone();
         parent.own.node = member.in_raft();
         let builder = Builder::from(config.raft(member, listed)?).within(&parent, directory.members());
-        builder
-            .map_err(|_| RecoverError::Config("a shard's initial members must be members of the directory"))
+        builder.ok_or(RecoverError::Config("a shard's initial members must be members of the directory"))
     }
 }

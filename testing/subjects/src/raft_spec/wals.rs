@@ -19,7 +19,7 @@ impl Spec {
 
         let before = node.stage.replace((identity.stage, identity.cluster));
         if let Some((stage, cluster)) = before.filter(|_| step.kind != StepKind::Started) {
-            rule("a WAL never returns to an earlier stage", identity.stage >= stage)?;
+            rule("a WAL withdraws only a request", identity.stage >= stage || stage == Stage::Requested)?;
             rule("a WAL pledges once", stage < Stage::Pledged || identity.cluster == cluster)?;
             if stage < Stage::Pledged && !identity.initial.is_empty() {
                 self.pledge(identity, stage, step)?;

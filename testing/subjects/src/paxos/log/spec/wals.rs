@@ -44,7 +44,7 @@ impl NodeStep<'_> {
         // A start has set the stage to that on the disk.
         let before = self.node.stage.replace((identity.stage, identity.cluster));
         if let Some((stage, cluster)) = before {
-            rule(identity.stage >= stage, "a WAL never returns to an earlier stage")?;
+            rule(identity.stage >= stage || stage == Stage::Requested, "a WAL withdraws only a request")?;
             rule(stage < Stage::Pledged || identity.cluster == cluster, "a WAL pledges once")?;
             if stage < Stage::Pledged && !identity.initial.is_empty() {
                 self.pledge(stage)?;
