@@ -287,6 +287,7 @@ impl Nodes {
     }
 
     /// Runs that command until it succeeds. On a busy computer, an election can interrupt it.
+    #[expect(clippy::print_stderr, reason = "a failed test shows why each attempt has failed")]
     pub fn replace_disk(&self, id: u16) -> Output {
         eventually("a replacement", || {
             let replaced = output_of(self.member(&self.replace_disk_words(id)));

@@ -1,6 +1,7 @@
 //! Random kills, wipes, replacements, wrong paths and returning directories, under load.
 //!
 //! `QUORATE_FAULT_ROUNDS` sets the number of rounds, and `SIM_SHIFT` the first seed.
+#![expect(clippy::print_stdout, reason = "a failed test shows its faults")]
 
 use std::{env, fs, path::PathBuf};
 
@@ -55,7 +56,7 @@ impl Faults<'_> {
         let [id, second, third] =
             self.pick(&[[1, 2, 3], [1, 3, 2], [2, 1, 3], [2, 3, 1], [3, 1, 2], [3, 2, 1]]);
         let mut directory =
-            self.pick(&[Directory::Own, Directory::Empty, Directory::Empty, Directory::Earlier]);
+            self.pick(&[Directory::Own, Directory::Empty, Directory::Earlier, Directory::Earlier]);
         if directory == Directory::Earlier && self.earlier.iter().all(|(owner, _)| *owner != id) {
             directory = Directory::Empty;
         }
