@@ -176,11 +176,15 @@ pub(crate) fn a_late_response_deposes_no_node() {
 /// An operator restarts n3 with itself as the only member, while the others can't be reached.
 #[test]
 pub(crate) fn a_member_that_is_restarted_with_another_list_does_not_lead_alone() {
-    let mut lab = led(3, 3);
-    lab.isolate(id(3));
-    lab.restart_with(id(3), |config| config.voters = Voters::majority([id(3)]).expect("one"));
-    lab.campaign(id(3));
-    assert_ne!(lab.role(id(3)), Role::Leader);
+    for mut lab in [Lab::changing(3, 3), Lab::changing(3, 3).of_last_release()] {
+        lab.elect(id(1));
+        lab.run_heartbeats(id(1), 2);
+
+        lab.isolate(id(3));
+        lab.restart_with(id(3), |config| config.voters = Voters::majority([id(3)]).expect("one"));
+        lab.campaign(id(3));
+        assert_ne!(lab.role(id(3)), Role::Leader);
+    }
 }
 
 /// A cluster of three voters and two learners, n4 and n5. n1 leads.
