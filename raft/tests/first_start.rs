@@ -1,7 +1,7 @@
 //! How a cluster is created, and that nothing else creates one. `paper/admission.rs` tests each rule.
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
-use std::{cell::RefCell, rc::Rc};
+use std::sync::mpsc;
 
 use quorate_raft::{
     Body, ConfigError, Durable as _, Image, Lab, NodeId, RecordError, RecoverError, Refusal, Seed, Time,
@@ -147,11 +147,10 @@ fn empty_initial_members_start_no_second_cluster() {
 #[test]
 pub(crate) fn late_messages_of_the_first_start_do_not_admit_a_later_wal() {
     let mut lab = started(&[A, B, C]);
-    let hellos = Rc::new(RefCell::new(Vec::new()));
-    let copies = Rc::clone(&hellos);
+    let (copies, hellos) = mpsc::channel();
     lab.lose(move |from, to, message| {
         if to == B && matches!(message.body, Body::Hello(_)) {
-            copies.borrow_mut().push((from, message.clone()));
+            copies.send((from, message.clone())).unwrap();
         }
         false
     });
@@ -161,7 +160,7 @@ pub(crate) fn late_messages_of_the_first_start_do_not_admit_a_later_wal() {
 
     lab.crash(A);
     wipe(&mut lab, B);
-    for (from, message) in hellos.take() {
+    for (from, message) in hellos.try_iter().collect::<Vec<_>>() {
         lab.send(from, B, message);
         lab.run(10 * MILLI);
     }
