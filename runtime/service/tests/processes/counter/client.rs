@@ -47,7 +47,7 @@ impl Client {
                 Some("Unknown") => return None,
                 Some("NoLeader") => {}
                 Some(error) if error.starts_with("Waiting") || error.starts_with("NotLeader") => {
-                    self.turn_to_next_node()
+                    self.turn_to_next_node();
                 }
                 Some(number) => return Some(number.parse().expect("a number")),
             }
