@@ -184,7 +184,7 @@ fn each_command_ends_in_one_event_with_its_tag() {
 
 #[test]
 fn the_id_of_the_wal_survives_a_failover() {
-    let mut lab = Lab::new();
+    let mut lab = founded(Lab::new(), &IDS);
     let first = start_coordinator(&mut lab);
     let wal = lab.node(first).unwrap().machine().unwrap().wal();
     assert!(wal.is_some());
