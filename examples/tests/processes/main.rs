@@ -237,6 +237,10 @@ fn main() -> ExitCode {
             members::a_stored_cluster_keeps_its_keys_voters_and_removals
         ),
         test(
+            "members::a_stored_cluster_with_wal_ids_continues",
+            members::a_stored_cluster_with_wal_ids_continues
+        ),
+        test(
             "members::a_node_that_leaves_stays_while_it_is_a_voter",
             members::a_node_that_leaves_stays_while_it_is_a_voter
         ),

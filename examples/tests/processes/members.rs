@@ -250,6 +250,18 @@ pub(crate) fn a_stored_cluster_keeps_its_keys_voters_and_removals() {
     cluster.expect(3, "get count", r#""44""#);
 }
 
+pub(crate) fn a_stored_cluster_with_wal_ids_continues() {
+    let mut cluster = Cluster::new();
+    for id in [1, 2] {
+        copy_stored(&format!("8503e21a/discovery/{id}"), &cluster.path(id));
+        cluster.start(id);
+    }
+    cluster.expect(2, "get name", r#""Ada""#);
+
+    cluster.start(3);
+    cluster.wait_for_voters(&[1, 2, 3]);
+}
+
 pub(crate) fn a_node_that_leaves_stays_while_it_is_a_voter() {
     let mut cluster = Cluster::with_voters(&[1, 2, 3]);
     cluster.kill(3);
