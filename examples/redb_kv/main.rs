@@ -16,9 +16,8 @@
 //! `quorate certificate --cluster-id redb-kv 1=node-a 2=node-b`, and begin the arguments of node 1 with
 //! `--certificates certificates/node-1` (after `--`, for `cargo run`).
 //!
-//! A database that you have filled yourself creates its cluster without `new`, if its node is the only initial member.
-//! `restore=FILE` in place of `new` starts a node of a new cluster from a backup. Restart such a node with
-//! `start`.
+//! `restore=FILE` in place of `new` starts a node of a new cluster from a backup. `import` creates a cluster of one node
+//! from a database that you have filled yourself. Restart such a node with `start`.
 //!
 //! If a majority is lost permanently, stop the survivors and run each with `rescue=FILE` in place of `new`.
 //! That writes a backup from its database and its write-ahead log. Restore the one with the highest term, and
@@ -45,7 +44,7 @@ use quorate_service::{
 
 use self::kv::{Command, Error, Kv, Reply};
 
-const USAGE: &str = "the arguments are: [--certificates DIRECTORY] new|start|join|restore=FILE|rescue=FILE DIRECTORY ID ID=ADDRESS...";
+const USAGE: &str = "the arguments are: [--certificates DIRECTORY] new|start|join|import|restore=FILE|rescue=FILE DIRECTORY ID ID=ADDRESS...";
 const COMMANDS: &str = "put KEY VALUE, get KEY, increment KEY, load PREFIX MEGABYTES, checksum, add ID ADDRESS, replace ID ADDRESS, backup FILE, retries, ready, metrics";
 
 fn main() -> Result<(), Error> {
@@ -71,7 +70,7 @@ pub(crate) fn run(
 
     let configure = match *mode {
         "join" => Config::joining,
-        "new" | "start" => Config::new,
+        "new" | "start" | "import" => Config::new,
         _ if backup.is_some() || rescued.is_some() => Config::new,
         _ => return Err(USAGE.into()),
     };
@@ -89,6 +88,7 @@ pub(crate) fn run(
     let state = tune(&mut config, Persistent::new(kv.clone()));
     let node = match backup {
         Some(file) => Node::start_persistent_from(File::open(file)?, config, state)?,
+        None if *mode == "import" => Node::start_persistent_from_database(config, state)?,
         None => Node::start_persistent(config, state)?,
     };
 

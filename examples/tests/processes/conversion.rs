@@ -126,7 +126,7 @@ fn value_of(row: usize) -> String {
 fn node(directory: &Path) -> Command {
     let [address] = free_addresses();
     let mut command = child("key values");
-    command.args([&FAST.to_string(), "start"]).arg(directory).args(["1", &format!("1={address}")]);
+    command.args([&FAST.to_string(), "import"]).arg(directory).args(["1", &format!("1={address}")]);
     command
 }
 
