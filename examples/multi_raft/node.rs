@@ -181,10 +181,10 @@ impl Node {
         match waiting {
             _ if waiting == self.waiting => {}
             Some(reason @ Waiting::NewCluster) => {
-                eprintln!("{reason}. The argument `new` submits NewCluster")
+                eprintln!("{reason}. The argument `new` submits NewCluster");
             }
             Some(reason @ Waiting::Replacement) => {
-                eprintln!("{reason}. `replace ID` on another node does both")
+                eprintln!("{reason}. `replace ID` on another node does both");
             }
             Some(reason) => eprintln!("{reason}"),
             None => {}

@@ -90,7 +90,7 @@ impl Churn {
             }
             1 => self.restart(id, &self.cluster.directory.path().join(format!("{id}-wrong"))),
             2 if outdated > 0 => {
-                let index = pick(&mut self.rng, &Vec::from_iter(0..outdated));
+                let index = usize::try_from(self.rng.below(outdated as u64)).unwrap();
                 self.restart(id, &replaced[index]);
             }
             _ => self.restart(id, &self.cluster.path(id)),
@@ -155,7 +155,8 @@ impl Churn {
 
     /// Writes to all nodes, whatever their directories are.
     fn write(&mut self) {
-        for id in Vec::from_iter(self.cluster.nodes.keys().copied()) {
+        let running: Vec<usize> = self.cluster.nodes.keys().copied().collect();
+        for id in running {
             self.take_responses(id, POLL_TIMEOUT);
 
             let pending = self.pending.entry(id).or_default();
