@@ -33,7 +33,7 @@ impl Log {
     }
 
     /// What this node waits for, if it has no leader and the cause is a write-ahead log (WAL): a new cluster has not
-    /// been created, the cluster does not know this WAL, or too many voters have lost theirs. Log a new result. Its
+    /// been created, no voter has this WAL, or too many voters have lost theirs. Log a new result. Its
     /// text says what an operator can do.
     ///
     /// ```
@@ -58,7 +58,10 @@ impl Log {
         if self.named(self.config.id).is_some_and(|named| named != self.admission.own()) {
             return Some(Waiting::Replacement);
         }
-        self.admission.waiting(self.clock.latest(), self.has_lost_majority())
+
+        let is_joining = self.has_wal_id() && !self.epochs.is_voter() && !self.is_removed();
+        let waiting = self.admission.waiting(self.clock.latest(), self.has_lost_majority());
+        waiting.or(is_joining.then_some(Waiting::Addition))
     }
 
     /// Why a command has timed out: what this node waits for, if anything.
@@ -138,6 +141,28 @@ impl Log {
         admits
     }
 
+    /// Whether the sender may have wrongly guessed this node's WAL. A WAL with the id zero asks for no identity, so it
+    /// addresses a joining node or a contact under the id zero.
+    #[inline]
+    pub(crate) fn is_guess(&self, envelope: &Envelope, body: &Body) -> bool {
+        let is_for_any_node = matches!(
+            body,
+            Body::Probe { .. } | Body::Fetch { .. } | Body::FetchWithRanges { .. } | Body::Fetched { .. }
+        );
+        is_for_any_node && *envelope == Envelope::ZERO && self.has_wal_id()
+    }
+
+    /// Drops the message, and tells a requester which WAL to ask. A guess does not show that this node had another WAL.
+    #[cold]
+    pub(crate) fn on_guess(&mut self, now: Time, from: NodeId, body: &Body, out: &mut OutboxOf<Self>) {
+        self.counters.strangers += 1;
+        self.admission.note_sender(now, from, &Envelope::ZERO, Standing::Unknown);
+        self.record_identity(now, out);
+        if !matches!(body, Body::Fetched { .. }) {
+            self.report_identity(from, out);
+        }
+    }
+
     #[cold]
     pub(crate) fn on_hello(&mut self, now: Time, from: NodeId, hello: Hello, out: &mut OutboxOf<Self>) {
         self.admission.on_hello(now, from, hello);
@@ -148,8 +173,8 @@ impl Log {
         }
 
         if self.joins_cluster_of(from, &hello) {
-            let envelope = Envelope { cluster: hello.cluster, from: hello.wal, to: self.admission.own().wal };
-            self.on_other_envelope(now, from, &envelope, out);
+            self.admission.join(hello.cluster);
+            self.record_identity(now, out);
         }
         if !self.admission.is_admitted() || !self.admission.may_name(&hello) {
             return;
@@ -158,8 +183,8 @@ impl Log {
         let sender = Peer { node: from, wal: hello.wal };
         if self.epochs.is_voter() {
             self.probe_joining_node(sender, out);
-        } else if hello.stage == Stage::Admitted {
-            self.fetch(now, sender, out);
+        } else if hello.stage == Stage::Admitted && !self.download.awaits_other(now, from, &self.config) {
+            self.fetch(now, sender, out); // all contacts respond, and each would send its snapshot
         }
     }
 

@@ -5,7 +5,7 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use bytes::Bytes;
-use quorate_machine::{Aside, Time};
+use quorate_machine::{Aside, NodeId, Time};
 
 use super::{
     catch_up::Request,
@@ -130,6 +130,12 @@ impl Download {
         let Some(fetch) = self.fetch else { return false };
         let patience = config.heartbeat.saturating_mul(2);
         fetch.to == to && fetch.request == request && now < fetch.at + patience
+    }
+
+    /// Whether the latest request was sent to another node than this one, and its response is not overdue yet.
+    pub(crate) fn awaits_other(&self, now: Time, node: NodeId, config: &Config) -> bool {
+        let Some(fetch) = self.fetch else { return false };
+        fetch.to.node != node && self.awaits(now, fetch.to, fetch.request, config)
     }
 
     pub(crate) const fn on_requested(&mut self, now: Time, to: Peer, request: Request) {

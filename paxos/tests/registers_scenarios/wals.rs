@@ -66,6 +66,18 @@ pub(crate) fn nodes_with_empty_wals_create_no_cluster_unasked() {
     assert_eq!(refusal(&mut lab, NodeId(4), read()), Some(Refusal::Waiting(Waiting::NewCluster)));
 }
 
+#[test]
+pub(crate) fn a_sole_voter_creates_its_cluster_after_a_restart() {
+    let config = Config::new(IDS[0], voters(1..=1));
+    let mut lab = Lab::new();
+    lab.start(IDS[0], config.clone()).expect("a valid node");
+    assert!(matches!(call(&mut lab, IDS[0], Command::NewCluster), Event::Done { .. }));
+
+    lab.start(IDS[0], config).expect("a valid node");
+    lab.run(WAIT);
+    assert_eq!(lab.node(IDS[0]).expect("it runs").identity().stage, Stage::Admitted);
+}
+
 /// One node restarts after each possible step of the first start.
 #[test]
 pub(crate) fn a_node_with_an_empty_disk_stays_out_and_gives_no_lock_a_second_owner() {

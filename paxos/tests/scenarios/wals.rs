@@ -1,5 +1,7 @@
 //! First starts, lost disks and wrong paths: a voter is a node with one particular write-ahead log (WAL).
 
+use std::{cell::RefCell, collections::BTreeSet, rc::Rc};
+
 use quorate_machine::{Durable, Effect, NodeId, Seed, Stepper, Time};
 use quorate_paxos::{
     identity::{Stage, WalId},
@@ -82,6 +84,85 @@ pub fn a_request_for_a_new_cluster_survives_a_restart_and_waits_for_all_initial_
     lab.start_all(&[3], &[1, 2, 3], |_| {});
     assert!(writes(&mut lab, id(3), "x"));
     assert_eq!(refusal(&mut lab, id(2), Command::NewCluster), Some(Refusal::ClusterExists));
+}
+
+/// Node 1 restarts as the sole voter as soon as its request is durable, even if its list was longer before.
+#[test]
+pub fn a_sole_voter_creates_its_cluster_after_a_restart() {
+    for list in [&[1][..], &[1, 2, 3]] {
+        let mut lab = Lab::empty();
+        lab.start_all(&[1], list, |_| {});
+        lab.net.submit(id(1), Command::NewCluster);
+        while !matches!(lab.net.next_event(ELECTION).expect("an outcome").1, Event::Done { .. }) {}
+
+        lab.start_with(Config::new(id(1), voters(&[1])));
+        assert!(writes(&mut lab, id(1), "x"), "{list:?}");
+    }
+}
+
+#[test]
+pub fn a_joining_node_fetches_the_snapshot_from_one_contact() {
+    let mut lab = Lab::with(&[1, 2, 3], &[1, 2, 3], |config| config.log_keep_entries = 0);
+    assert!(writes(&mut lab, id(1), "x"));
+    for node in [1, 2, 3].map(id) {
+        lab.compact(node, "state");
+    }
+    lab.pass(ELECTION);
+
+    let senders = Rc::new(RefCell::new(BTreeSet::new()));
+    let seen = Rc::clone(&senders);
+    lab.allow(move |from, _, body| {
+        if matches!(body, Body::Part(_)) {
+            seen.borrow_mut().insert(from);
+        }
+        true
+    });
+    lab.join(id(4), &[1, 2, 3]);
+    lab.pass(5 * ELECTION);
+    assert_eq!(lab.state(id(4)), "state");
+    assert_eq!(senders.borrow().len(), 1);
+}
+
+#[test]
+pub fn a_joining_node_that_has_the_log_waits_for_its_addition() {
+    let mut lab = created(&[1, 2, 3]);
+    lab.join(id(4), &[1, 2, 3]);
+    lab.pass(5 * ELECTION);
+    assert_eq!(lab.applied(id(4)), ["first"]);
+    assert_eq!(lab.log(id(4)).waiting(), Some(Waiting::Addition));
+
+    assert!(changes(&mut lab, id(1), &[1, 2, 3, 4]));
+    assert_eq!(lab.log(id(4)).waiting(), None);
+    assert!(changes(&mut lab, id(1), &[1, 2, 3]));
+    lab.pass(5 * ELECTION);
+    assert_eq!(lab.log(id(4)).waiting(), None, "a removed node waits for nothing");
+}
+
+#[test]
+pub fn an_addition_to_an_upgraded_cluster_is_no_replacement() {
+    let mut lab = Lab::upgraded(&[1, 2, 3], &[1, 2, 3], |_| {});
+    lab.start_all(&[4], &[1, 2, 3], |_| {});
+    lab.pass(5 * ELECTION);
+
+    lab.change_voters(id(1), &[1, 2, 3, 4]);
+    let end = lab.net.now() + 10 * ELECTION;
+    while lab.net.next_step(end).is_some() {
+        assert_ne!(lab.log(id(4)).waiting(), Some(Waiting::Replacement));
+    }
+    assert!(lab.log(id(4)).voters().contains(id(4)));
+}
+
+#[test]
+pub fn a_joining_node_with_the_id_zero_fetches_from_a_contact_that_has_an_id() {
+    let mut lab = Lab::upgraded(&[1, 2, 3], &[1, 2, 3], |_| {});
+    lab.start_all(&[4], &[1], |_| {});
+    assert!(changes(&mut lab, id(1), &[1, 2, 3, 4]));
+    assert!(writes(&mut lab, id(1), "x"));
+
+    lab.join(id(5), &[4]);
+    lab.pass(10 * ELECTION);
+    assert_eq!(lab.log(id(5)).identity().own.wal, WalId::ZERO);
+    assert_eq!(lab.applied(id(5)), ["x"]);
 }
 
 #[test]

@@ -188,7 +188,14 @@ impl Admission {
             return Ok(());
         }
 
-        // The sender counts on another WAL of this node. Its last response may have said more.
+        // The sender counts on another WAL of this node.
+        self.note_sender(now, from, envelope, Standing::OtherWal);
+        Err(if is_other_cluster { Misaddressed::OtherCluster } else { Misaddressed::OtherWal })
+    }
+
+    /// Notes that the sender of a dropped message is admitted, and how it regards this node.
+    pub fn note_sender(&mut self, now: Time, from: NodeId, envelope: &Envelope, standing: Standing) {
+        // Its last response may have said more.
         let reported = self.report_of(now, from).map_or(Standing::Unknown, |hello| hello.standing);
         let hello = Hello {
             wal: envelope.from,
@@ -196,10 +203,17 @@ impl Admission {
             cluster: envelope.cluster,
             list: 0,
             is_request: false,
-            standing: reported.max(Standing::OtherWal),
+            standing: reported.max(standing),
         };
         self.on_hello(now, from, hello);
-        Err(if is_other_cluster { Misaddressed::OtherCluster } else { Misaddressed::OtherWal })
+    }
+
+    /// Admits this WAL to `cluster` if it is empty. That makes it no member.
+    pub fn join(&mut self, cluster: ClusterId) {
+        if self.identity.stage == Stage::Empty {
+            self.identity.cluster = cluster;
+            self.enter(Stage::Admitted);
+        }
     }
 
     /// Notes a peer's report, which can take this WAL to its next stage.

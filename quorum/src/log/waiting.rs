@@ -29,7 +29,7 @@ pub enum Waiting {
         /// A node that expects another cluster than this one does.
         node: NodeId,
     },
-    /// This node has an empty WAL, and a member must add it.
+    /// This node has a new WAL, and a member must add it.
     Addition,
     /// This node's WAL is empty or has been replaced, and its cluster knows its id with another one.
     Replacement,
@@ -70,7 +70,7 @@ impl fmt::Display for Waiting {
                 node.0
             ),
             Self::Addition => f.write_str(
-                "this node has an empty write-ahead log (WAL), and is no member of a cluster: add it on a member, or \
+                "this node has a new write-ahead log (WAL), and is no member of a cluster: add it on a member, or \
                  check the path of the WAL",
             ),
             Self::Replacement => f.write_str(
