@@ -38,7 +38,7 @@ pub struct Hello {
     pub stage: Stage,
     /// Its cluster, from [`Stage::Pledged`] on.
     pub cluster: ClusterId,
-    /// A hash of the ids of the initial members that the sender lists.
+    /// A hash of the ids of the initial members that the sender lists, or zero once it is admitted.
     pub list: u64,
     /// Whether the receiver should respond with its own.
     pub is_request: bool,
@@ -435,8 +435,8 @@ impl Admission {
     /// The response to a request. `None` while this node's identity is not durable (rule 1).
     pub fn response(&self, standing: Standing) -> Option<Hello> {
         let Identity { own, stage, cluster, .. } = self.identity;
-        let hello =
-            Hello { wal: own.wal, stage, cluster, list: self.list_hash(), is_request: false, standing };
+        let list = if self.is_admitted() { 0 } else { self.list_hash() };
+        let hello = Hello { wal: own.wal, stage, cluster, list, is_request: false, standing };
         self.is_durable().then_some(hello)
     }
 

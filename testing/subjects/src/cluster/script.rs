@@ -18,7 +18,7 @@ use super::{
         draw::{self, Scene},
         samples,
     },
-    BAD_SETTINGS, Body, GOLDEN, LOG_FACTOR, MIXES_ID_INTO_SEED, names, needs_sync,
+    BAD_SETTINGS, Body, GOLDEN, LOG_FACTOR, MIXES_ID_INTO_SEED, may_contradict, names, needs_sync,
 };
 use crate::properties::{encode, round_trip, variants_of};
 
@@ -101,7 +101,7 @@ impl Scripted for Cluster {
 
     fn is_idempotent(&self, message: &Message) -> Option<bool> {
         // A duplicate request gets a response again. All other messages have an effect only once.
-        Some(!matches!(message.body, Body::AskRead { .. }))
+        Some(!matches!(message.body, Body::AskRead { .. }) && !may_contradict(message))
     }
 
     fn depends_on_disk(&self, effect: &EffectOf<Log>) -> Option<bool> {

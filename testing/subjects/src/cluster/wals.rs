@@ -274,7 +274,8 @@ impl Subject for Cluster {
 
         let Some(admitted) = up.iter().find(|log| log.identity().stage == Stage::Admitted) else {
             let is_requested = up.iter().any(|log| log.identity().stage >= Stage::Requested);
-            if is_requested && !up[..up.len() - 1].iter().any(is_stuck) && !up.iter().any(is_misled) {
+            if is_requested && !up[..up.len() - 1].iter().any(is_stuck) && !up.iter().copied().any(is_misled)
+            {
                 return Err(format!("the first start does not complete: {:?}", identities(&up)));
             }
             return Ok(());
@@ -320,7 +321,7 @@ impl Subject for Cluster {
             Some(Waiting::OtherList { .. }) => marks.hit("initial members have different lists"),
             Some(Waiting::LostMajority) => marks.hit("a majority is lost"),
             Some(Waiting::Replacement) if own.node.0 == scene.count => {
-                marks.hit("a node that has joined loses its WAL")
+                marks.hit("a node that has joined loses its WAL");
             }
             _ => {}
         }
@@ -361,7 +362,7 @@ fn identities<'a>(logs: &[&'a Log]) -> Vec<&'a Identity> {
 }
 
 /// Whether the node names an obstacle that only an operator can remove.
-fn is_misled(log: &&Log) -> bool {
+fn is_misled(log: &Log) -> bool {
     matches!(log.waiting(), Some(Waiting::OtherList { .. } | Waiting::Interrupted { .. }))
 }
 

@@ -73,3 +73,9 @@ pub(super) fn needs_sync(message: &Message) -> bool {
         _ => false,
     }
 }
+
+/// Whether a drawn message is likely to contradict an earlier one, which its second copy then reveals. The highest term
+/// never ends, so its leader sends different entries for one index.
+pub(super) fn may_contradict(message: &Message) -> bool {
+    message.term == Term(u64::MAX)
+}

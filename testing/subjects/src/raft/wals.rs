@@ -102,12 +102,14 @@ fn mark(log: &Log, effects: &[EffectOf<Log>], count: u64, marks: &mut Marks) {
     for effect in effects {
         match effect {
             Effect::Send { to, message } if matches!(message.body, Body::Removed { .. }) => {
-                if members.wal(*to).is_some_and(|wal| wal != message.envelope.to) {
+                let is_replaced = members.wal(*to).is_some_and(|wal| wal != message.envelope.to);
+                if is_replaced {
                     marks.hit("a replaced WAL returns");
                 }
             }
             Effect::Emit(Event::Role { role: Role::Leader, .. }) => {
-                if (1..count).any(|id| !members.addresses().contains_key(&NodeId(id))) {
+                let lacks_member = (1..count).any(|id| !members.addresses().contains_key(&NodeId(id)));
+                if lacks_member {
                     marks.hit("a leader is elected between a removal and its addition");
                 }
             }

@@ -38,3 +38,8 @@ fn needs_sync(message: &Message) -> bool {
         _ => false,
     }
 }
+
+/// Whether the second copy of a drawn message can reveal that it contradicts an earlier one.
+pub(super) const fn may_contradict(_: &Message) -> bool {
+    false
+}
