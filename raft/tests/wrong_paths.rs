@@ -2,7 +2,7 @@
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 use quorate_raft::{
-    Body, Durable as _, Envelope, Image, Lab, LogId, NodeId, Refusal, Seed, Snapshot, Waiting,
+    Body, Durable as _, Envelope, Image, Lab, LogId, NodeId, Refusal, Seed, Snapshot, Stage, Waiting,
     node::{Change, Command, Event, RaftNode},
 };
 
@@ -212,6 +212,18 @@ pub(crate) fn a_request_that_a_live_cluster_has_refuted_creates_nothing_later() 
 
     assert!(!writes(&mut lab, A, "x"));
     assert_eq!(node(&lab, C).waiting(), Some(Waiting::NewCluster));
+}
+
+/// Peers of 0.1.13 respond to no `Hello`, so only their heartbeats refute the request.
+#[test]
+fn a_heartbeat_withdraws_a_request_on_disk() {
+    let mut lab = upgraded_cluster(|builder| builder);
+    lab.lose(|from, _, _| from == C);
+    wipe(&mut lab, C);
+    assert!(matches!(outcome(&mut lab, C, Command::NewCluster), Event::Done { .. }));
+
+    lab.run(SECOND);
+    assert_eq!(lab.disk(C).unwrap().identity.as_ref().unwrap().stage, Stage::Empty);
 }
 
 /// Tables can return a snapshot without chunks for no snapshot.

@@ -213,6 +213,7 @@ impl Log {
         for node in self.admission.take_requests(now) {
             self.request_identity(node, out);
         }
+        self.record_identity(now, out);
     }
 
     pub(crate) fn report_identity(&self, to: NodeId, out: &mut OutboxOf<Self>) {

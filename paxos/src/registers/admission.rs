@@ -115,6 +115,7 @@ impl Registers {
         for node in self.admission.take_requests(now) {
             self.send_hello(node, self.admission.request(), out);
         }
+        self.record_identity(out);
     }
 
     fn send_hello(&self, to: NodeId, hello: Option<Hello>, out: &mut OutboxOf<Self>) {

@@ -1,4 +1,5 @@
 //! First starts, lost disks and wrong paths: a voter is a node with one particular write-ahead log (WAL).
+#![allow(clippy::disallowed_types, reason = "a filter of messages reports what it has seen")]
 
 use std::{cell::RefCell, collections::BTreeSet, rc::Rc};
 

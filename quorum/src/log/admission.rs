@@ -124,7 +124,7 @@ impl Admission {
         let pledged: Vec<NodeId> = identity.initial.iter().map(|member| member.node).collect();
         let list = if pledged.is_empty() { list.to_vec() } else { pledged };
 
-        let mut admission = Self {
+        Self {
             identity,
             is_recorded,
             has_changed,
@@ -133,13 +133,7 @@ impl Admission {
             heard: Vec::new(),
             interval,
             request_at: Time::ZERO,
-        };
-
-        // No report will take a sole initial member to its next stage.
-        if admission.others().next().is_none() {
-            admission.advance(Time::ZERO);
         }
-        admission
     }
 
     /// The identity, which may not be durable yet.
@@ -406,12 +400,13 @@ impl Admission {
     }
 
     /// The nodes to which this waiting node must send a [`request`](Self::request) now: those that it lists, and the
-    /// members that have contacted it.
+    /// members that have contacted it. This can change the identity.
     pub fn take_requests(&mut self, now: Time) -> Vec<NodeId> {
         if self.is_admitted() || now < self.request_at {
             return Vec::new();
         }
         self.request_at = now + self.interval;
+        self.advance(now); // no report arrives on a sole initial member
 
         let unlisted = self.members(now).map(|(node, _)| node).filter(|node| !self.list.contains(node));
         self.others().chain(unlisted).collect()

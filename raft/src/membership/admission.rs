@@ -110,6 +110,7 @@ impl RaftNode {
             Err(Misaddressed::OtherWal) => IgnoreReason::ForOtherWal,
         };
 
+        self.record_identity(out); // it may have withdrawn a request
         self.counters.strangers += 1;
         self.ignore(from, reason);
         send_hello(from, self.admission.take_objection(now), out);
@@ -154,6 +155,7 @@ impl RaftNode {
         for node in self.admission.take_requests(now) {
             send_hello(node, self.admission.request(), out);
         }
+        self.record_identity(out);
     }
 
     /// On the leader: asks the members without a named WAL for their identities.

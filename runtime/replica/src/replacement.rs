@@ -150,7 +150,15 @@ impl Replacement {
         }
 
         let id = self.lost.id;
-        let Some(address) = members.addresses().get(&id) else { return Ok(self.add()) };
+        let Some(address) = members.addresses().get(&id) else {
+            // With a mistyped id, the addition would never end, and would block the right command.
+            let mut addresses = members.addresses().values().filter(|address| !address.is_empty());
+            let is_address_taken = addresses.any(|address| *address == self.lost.address);
+            if is_address_taken && self.change.is_none() {
+                return Err(Failure::Refused(Refusal::NotAMember { node: id }));
+            }
+            return Ok(self.add());
+        };
         let is_learner = members.learners().contains(&id);
         if !is_learner && !members.target().contains(&id) {
             // An addition would cancel its removal, and it would keep the lost WAL.

@@ -60,7 +60,7 @@ fn restart_empty(lab: &mut TextLab, id: NodeId) {
 }
 
 fn replace(id: NodeId) -> TextCommand {
-    Command::ReplaceVoterWal(id, "address".into())
+    Command::ReplaceVoterWal(id, format!("address of {id}").into())
 }
 
 fn members_index(lab: &TextLab, on: NodeId) -> Index {
@@ -180,7 +180,7 @@ pub(crate) fn the_node_may_start_after_its_replacement() {
     lab.replace_disk(lost, Image::default());
     assert_eq!(failure(&mut lab, leader, Command::ReplaceVoterWal(lost, "mistyped".into())), None);
     assert_eq!(failure(&mut lab, leader, replace(lost)), None);
-    assert_eq!(lab.node(leader).unwrap().raft().address(lost).unwrap(), "address");
+    assert_eq!(lab.node(leader).unwrap().raft().address(lost).unwrap(), &format!("address of {lost}"));
 
     start(&mut lab, lost);
     lab.run(3 * SECOND);
@@ -251,4 +251,17 @@ pub(crate) fn a_replacement_does_not_begin_during_another_change() {
 
     assert_eq!(failure(&mut lab, leader, replace(lost)), Some(Failure::Refused(Refusal::Changing)));
     assert!(lab.node(leader).unwrap().raft().members().target().contains(&lost));
+}
+
+#[test]
+fn a_mistyped_id_adds_no_node_at_the_address_of_a_member() {
+    let (mut lab, leader, lost) = running();
+    restart_empty(&mut lab, lost);
+    assert_eq!(failure(&mut lab, leader, replace(lost)), None);
+
+    let node = NodeId(9);
+    let address = lab.node(leader).unwrap().raft().address(lost).unwrap().clone();
+    let rejection = failure(&mut lab, leader, Command::ReplaceVoterWal(node, address));
+    assert_eq!(rejection, Some(Failure::Refused(Refusal::NotAMember { node })));
+    assert_is_repaired(&lab, lost);
 }

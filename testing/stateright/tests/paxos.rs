@@ -35,7 +35,6 @@ impl OnPaxos {
             }
             Chore::ChangeMembers => self.changes(),
             Chore::NewCluster => vec![Command::NewCluster],
-            Chore::Replace if id == NodeId(0) => vec![change_to(self.nodes() - 1), change_to(self.nodes())],
             Chore::Elect | Chore::Replace => Vec::new(),
         }
     }

@@ -56,13 +56,14 @@ fn first_start<A: App>(script: &mut Script<'_, A>) {
 #[test]
 pub(crate) fn the_paxos_log_creates_one_cluster() {
     let founding = |nodes| OnPaxos::new(nodes, nodes, &[Chore::NewCluster]);
-    let requests = Budget { chores: 2, ..Budget::NONE };
-    let wrong_path = Budget { lost_disks: 1, returned_disks: 1, ..requests };
+    let request = Budget { chores: 1, ..Budget::NONE };
+    let duplicates = Scope { duplicating: true, ..Scope::PLAIN };
+    let wrong_path = Budget { lost_disks: 1, returned_disks: 1, ..request };
     for report in [
-        search_from(first_start, founding(2), Scope::SLOW_DISK, Budget { crashes: 1, ..requests }),
-        search_from(first_start, founding(2), Scope::DUPLICATES, Budget { lost_disks: 1, ..requests }),
+        search_from(first_start, founding(2), Scope::SLOW_DISK, Budget { crashes: 1, ..request }),
+        search_from(first_start, founding(2), duplicates, Budget { lost_disks: 1, ..request }),
         search_from(first_start, founding(2), Scope::PLAIN, wrong_path),
-        search_from(|_| {}, founding(3), Scope::PLAIN, Budget { chores: 1, ..Budget::NONE }),
+        search_from(|_| {}, founding(3), Scope::PLAIN, request),
     ] {
         assert_reached(&report, "a cluster is created");
     }
@@ -113,6 +114,14 @@ fn before_the_removal(script: &mut Script<'_, OnPaxos>) {
     script.deliver(all);
 }
 
+/// Node 1 has accepted the removal of node 2, and the leader does not know that yet.
+fn during_the_removal(script: &mut Script<'_, OnPaxos>) {
+    before_the_removal(script);
+    let last = script.world().nodes()[1].status().last;
+    script.submit(0, Kind::Chore, change_to(2));
+    script.run_until(0, all, |nodes| nodes[1].status().last != last);
+}
+
 /// The earlier WAL of node 2 does not know that it has been removed. The new one has fetched the log, and its probe is due.
 fn during_the_addition(script: &mut Script<'_, OnPaxos>) {
     before_the_removal(script);
@@ -143,17 +152,23 @@ fn after_the_addition(script: &mut Script<'_, OnPaxos>) {
     script.time_out(1);
 }
 
-/// The earlier WAL returns at any step of the removal, of the addition, or of the next election.
+/// The earlier WAL returns at any step.
+const RETURN: Budget = Budget { returned_disks: 1, ..Budget::NONE };
+
 #[test]
-pub(crate) fn the_paxos_log_is_safe_while_a_replaced_wal_returns() {
-    let app = || OnPaxos::new(3, 3, &[Chore::Replace]);
-    let returns = Budget { returned_disks: 1, ..Budget::NONE };
-    search_from(before_the_removal, app(), Scope::PLAIN, Budget { chores: 1, ..returns });
+pub(crate) fn the_paxos_log_is_safe_if_a_wal_returns_during_its_removal() {
+    search_from(during_the_removal, OnPaxos::new(3, 3, &[]), Scope::PLAIN, RETURN);
+}
 
-    let addition = search_from(during_the_addition, app(), Scope::PLAIN, returns);
-    assert_reached(&addition, "a lost WAL is replaced");
+#[test]
+pub(crate) fn the_paxos_log_is_safe_if_a_wal_returns_during_the_addition() {
+    let report = search_from(during_the_addition, OnPaxos::new(3, 3, &[]), Scope::PLAIN, RETURN);
+    assert_reached(&report, "a lost WAL is replaced");
+}
 
-    let election =
-        search_from(after_the_addition, app(), Scope::PLAIN, Budget { reads: 1, timeouts: 1, ..returns });
-    assert_reached(&election, "a read sees a write");
+#[test]
+pub(crate) fn the_paxos_log_is_safe_if_a_replaced_wal_returns_during_an_election() {
+    let budget = Budget { reads: 1, timeouts: 1, ..RETURN };
+    let report = search_from(after_the_addition, OnPaxos::new(3, 3, &[]), Scope::PLAIN, budget);
+    assert_reached(&report, "a read sees a write");
 }

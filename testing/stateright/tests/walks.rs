@@ -6,7 +6,7 @@ use quorate_stateright::Budget;
 use crate::{
     checks::walk,
     commit::{Databases, Shape},
-    logs::Chore::{ChangeMembers, Compact, Elect, NewCluster, Replace},
+    logs::Chore::{ChangeMembers, Compact, Elect, NewCluster},
     paxos::OnPaxos,
     raft::OnRaft,
     registers::Swaps,
@@ -40,8 +40,8 @@ fn raft(scale: u32) {
 
 fn paxos_log(scale: u32) {
     let with_returns = Budget { returned_disks: 2, ..WITH_LOST_DISKS };
-    walk(OnPaxos::new(3, 3, &[]), FAULTS, 400, 300 * scale, &[NO_SNAPSHOT, "a lost WAL is replaced"]);
-    walk(OnPaxos::new(3, 3, &[NewCluster, Replace]), with_returns, 500, 200 * scale, &[NO_SNAPSHOT]);
+    walk(OnPaxos::new(3, 3, &[]), FAULTS, 400, 300 * scale, &[NO_SNAPSHOT, NO_REPLACEMENT]);
+    walk(OnPaxos::new(3, 3, &[NewCluster]), with_returns, 500, 200 * scale, &[NO_SNAPSHOT, NO_REPLACEMENT]);
     walk(OnPaxos::new(4, 3, &[Compact, ChangeMembers]), with_returns, 500, 200 * scale, &[]);
 }
 

@@ -44,10 +44,10 @@ fn a_log_continues_with_a_replaced_wal() {
 
             let mut state = Vec::new();
             for (_, event) in lab.take_events().into_iter().filter(|(id, _)| *id == other) {
-                match event {
-                    Event::Restore { snapshot } => state = snapshot.parts().concat(),
-                    Event::Committed { entries, .. } => state.extend(entries.data().flatten()),
-                    _ => {}
+                if let Event::Restore { snapshot } = event {
+                    state = snapshot.parts().concat();
+                } else if let Event::Committed { entries, .. } = event {
+                    state.extend(entries.data().flatten());
                 }
             }
             assert_eq!(state, b"firstsecondthird", "{file}");
