@@ -14,11 +14,11 @@ use quorate_sim::{Fault, Invariant, Node, Plan, Step, Trigger, View, Who};
 use super::Cluster;
 use crate::streams;
 
-/// The bit of a plan's seed that selects them.
+/// The upper half of the seeds that select them. The shared properties draw any seed, and need WALs that have their ids.
 const LOST_WALS: u64 = 1 << 61;
 
 pub(super) const fn are_lost(plan: &Plan) -> bool {
-    plan.seed & LOST_WALS != 0
+    plan.seed >> 32 == LOST_WALS >> 32
 }
 
 pub fn plan(seed: u64) -> Plan {
