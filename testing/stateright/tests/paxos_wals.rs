@@ -150,6 +150,7 @@ fn after_the_addition(script: &mut Script<'_, OnPaxos>) {
     script.restart(1);
     script.restart(2);
     script.time_out(1);
+    script.submit(1, Kind::Read, Command::Read);
 }
 
 /// The earlier WAL returns at any step.
@@ -168,7 +169,6 @@ pub(crate) fn the_paxos_log_is_safe_if_a_wal_returns_during_the_addition() {
 
 #[test]
 pub(crate) fn the_paxos_log_is_safe_if_a_replaced_wal_returns_during_an_election() {
-    let budget = Budget { reads: 1, timeouts: 1, ..RETURN };
-    let report = search_from(after_the_addition, OnPaxos::new(3, 3, &[]), Scope::PLAIN, budget);
+    let report = search_from(after_the_addition, OnPaxos::new(3, 3, &[]), Scope::PLAIN, RETURN);
     assert_reached(&report, "a read sees a write");
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use quorate_machine::{NodeId, Seed, Tag, Time};
 use quorate_raft::{
     Builder, Change, ClusterId, Command, Event, Identity, Image, Index, Peer, RaftNode, Role, Stage, Term,
-    Waiting, WalId,
+    Waiting,
 };
 use quorate_stateright::{App, Cluster, Kind, World};
 use stateright::Property;
@@ -84,7 +84,8 @@ impl App for OnRaft {
             return Image::default();
         }
 
-        let peer = |node: NodeId| Peer { node, wal: WalId(1 + node.0) };
+        // An earlier start has drawn these ids.
+        let peer = |node: NodeId| Identity::empty(node, &Seed::from_parts(1, u64::MAX)).own;
         let initial = (0..self.voters).map(NodeId).map(peer).collect();
         let identity = Identity { own: peer(id), stage: Stage::Admitted, cluster: ClusterId(1), initial };
         Image { identity: Some(identity), ..Image::default() }

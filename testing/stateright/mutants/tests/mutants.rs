@@ -69,7 +69,7 @@ fn the_commit_of_figure_8_is_found() {
 #[test]
 fn a_new_wal_with_the_id_of_the_lost_one_is_found() {
     quorate_raft::mutants::plant("WalIdIgnoresTime");
-    assert_finds(prepared::raft_is_safe_after_a_lost_disk, "agreement");
+    assert_finds(prepared::raft_is_safe_after_a_lost_disk, "linearizable");
 }
 
 #[test]
