@@ -221,12 +221,14 @@ pub fn a_doubt_is_recorded_before_a_snapshot_that_arrives_before_the_start() {
     assert_eq!(*recover(image, &[1, 2, 3, 4, 5]).voters(), both(&[1, 2], &[1, 2, 3, 4, 5]));
 }
 
-/// The operator has started two empty nodes with the longer list. They and node 1 are a majority of it.
+/// With 0.1.13, the operator has started two nodes with the longer list. They and node 1 are a majority of it.
 #[test]
 pub fn a_node_in_doubt_counts_for_no_node_that_only_its_configuration_names() {
     let mut lab = cluster(&[2, 3], &stored(&[1, 2, 3]), &[1, 2, 3]);
     lab.allow(|from, to, _| matches!(from, 2 | 3) == matches!(to, 2 | 3));
     lab.net.replace_disk(id(1), stored(&[1, 2, 3]));
+    lab.net.replace_disk(id(4), image_of_last_release());
+    lab.net.replace_disk(id(5), image_of_last_release());
     for node in [1, 4, 5] {
         start(&mut lab, node, &[1, 2, 3, 4, 5]);
     }

@@ -138,12 +138,14 @@ pub fn an_initial_member_with_a_snapshot_ignores_another_list() {
 /// Each of two joining nodes is the other one's contact. They are no quorum.
 #[test]
 pub fn contacts_confirm_no_read() {
-    let (mut lab, _) = with_a_lagging_member();
-    lab.join(id(4), &[5]);
-    lab.join(id(5), &[4]);
-    let read = lab.net.submit(id(4), Command::Read);
-    lab.pass(11 * ELECTION);
-    assert_eq!(outcome(&lab, id(4), read), Some("refused"));
+    for list in [&[5][..], &[4, 5]] {
+        let (mut lab, _) = with_a_lagging_member();
+        lab.join(id(4), list);
+        lab.join(id(5), &[4]);
+        let read = lab.net.submit(id(4), Command::Read);
+        lab.pass(11 * ELECTION);
+        assert_eq!(outcome(&lab, id(4), read), Some("refused"), "{list:?}");
+    }
 }
 
 /// A member crashes while it writes its first snapshot. It records the initial voters only after that.

@@ -250,15 +250,18 @@ pub fn the_new_voters_can_go_on_without_the_old_ones() {
     assert_eq!(lab.applied(leader), ["a", "b"]);
 }
 
-/// A joining node that is a voter before it starts, and knows only the leader, gets the log from it.
+/// A joining node that has missed the change that made it a voter, and knows only the leader, gets the log from it.
 #[test]
 pub fn a_joining_node_that_knows_only_the_leader_is_served() {
     let mut lab = Lab::with(&[1, 2, 3], &[1], |_| {});
-    lab.crash(id(3));
+    lab.allow(|_, to, body| to != 3 || matches!(body, Body::Hello(_) | Body::Probe { .. }));
     lab.elect();
     lab.change_voters(id(1), &[1, 2, 3]);
     lab.pass(10 * ELECTION);
+    lab.crash(id(3));
+
     let leader = lab.leader().expect("one and two are a quorum");
+    assert_eq!(lab.log(leader).voters().len(), 3);
     lab.propose(leader, "a");
     lab.start(id(3));
     lab.net.lose(|from, to, _| [(id(2), id(3)), (id(3), id(2))].contains(&(from, to)));
@@ -641,11 +644,12 @@ pub fn a_response_to_an_earlier_ballot_commits_nothing() {
 /// An operator restarts a node with itself as the only voter, while the others can't be reached.
 #[test]
 pub fn a_voter_that_is_restarted_with_another_list_does_not_lead_alone() {
-    let mut lab = Lab::new(3);
-    lab.elect();
-    lab.pass(ELECTION);
-    lab.net.lose(|_, _, _| true);
-    lab.adjust(id(3), |config| config.voters = voters(&[3]));
-    lab.pass(ELECTION * 4);
-    assert_ne!(lab.status(id(3)).role, Role::Leader);
+    for mut lab in [Lab::new(3), Lab::upgraded(&[1, 2, 3], &[1, 2, 3], |_| {})] {
+        lab.elect();
+        lab.pass(ELECTION);
+        lab.net.lose(|_, _, _| true);
+        lab.adjust(id(3), |config| config.voters = voters(&[3]));
+        lab.pass(ELECTION * 4);
+        assert_ne!(lab.status(id(3)).role, Role::Leader);
+    }
 }

@@ -107,18 +107,25 @@ pub fn a_requester_in_an_earlier_epoch_is_served_from_its_commit_index() {
     assert_eq!(exchange(&mut lab, 3, message(LEADER, 0, fetch(2))), [replacement()]);
 }
 
-/// Node 1 waits for its proposal at index 3, and the snapshot ends there with the same ballot.
+/// Node 1 waits for its proposal at index 3. A later epoch has ended there with the same ballot, and so does the snapshot.
 #[test]
 pub fn a_snapshot_of_a_later_epoch_keeps_no_stale_entry_or_proposal() {
-    let mut lab = with_stale_entries();
-    let tag = lab.propose_and_pass(id(1), "b", ELECTION / 100);
-    receive(&mut lab, 2, LEADER, 0, Body::Forwarded { incarnation: 2, sequence: 1, first: Some(Index(3)) });
+    for is_response_late in [false, true] {
+        let mut lab = with_stale_entries();
+        let tag = lab.propose_and_pass(id(1), "b", ELECTION / 100);
+        let response = Body::Forwarded { incarnation: 2, sequence: 1, first: Some(Index(3)) };
+        if !is_response_late {
+            receive(&mut lab, 2, LEADER, 0, response.clone());
+        }
 
-    let epoch = Epoch { since: Index(2), voters: replaced_voters().into() };
-    let snapshot = Chunk { last: at(3), epoch, part: 0, parts: 1, bytes: "a".into() };
-    exchange(&mut lab, 2, after_replacement(3, Body::Part(Box::new(snapshot))));
-    assert_eq!(lab.status(id(1)).last, at(3));
-    assert_eq!(outcome(&lab, id(1), tag), Some("unknown"));
+        let epoch = Epoch { since: Index(3), voters: replaced_voters().into() };
+        let snapshot = Chunk { last: at(3), epoch, part: 0, parts: 1, bytes: "a".into() };
+        let part = after_replacement(3, Body::Part(Box::new(snapshot)));
+        exchange(&mut lab, 2, Message { epoch: Index(3), ..part });
+        receive(&mut lab, 2, LEADER, 0, response);
+        assert_eq!(lab.status(id(1)).last, at(3));
+        assert_eq!(outcome(&lab, id(1), tag), Some("unknown"));
+    }
 }
 
 /// The first WAL has appended the proposal at index 3, where the other one then commits another entry.
