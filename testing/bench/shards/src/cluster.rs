@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use bytes::Bytes;
-use quorate_machine::{Durable, Effect, Input, InputOf, NodeId, OutboxOf, Seed, Tag, Ticket, Time};
+use quorate_machine::{Durable, Effect, Input, InputOf, NodeId, OutboxOf, Tag, Ticket, Time};
 use serde::Serialize;
 
 const LATENCY: Duration = Duration::from_micros(250);
@@ -22,7 +22,6 @@ pub(crate) const NEW_CLUSTER: Tag = Tag(u64::MAX);
 /// A state machine that the cluster can run.
 pub(crate) trait Subject: Durable<Message: Serialize, Record: Serialize> {
     fn start(id: NodeId, nodes: &[NodeId], shards: u32) -> Self;
-    fn new_cluster() -> Self::Command;
     /// The command that creates the cluster, if it needs one.
     fn new_cluster() -> Option<Self::Command> {
         None
@@ -81,7 +80,6 @@ impl<M: Subject> Cluster<M> {
             messages: 0,
             ready_clients: Vec::new(),
         };
-        cluster.schedule(Time::ZERO, ids[0], Input::Submit { tag: Tag(u64::MAX), command: M::new_cluster() });
         if let Some(command) = M::new_cluster() {
             cluster.schedule(Time::ZERO, ids[0], Input::Submit { tag: NEW_CLUSTER, command });
         }
@@ -268,7 +266,7 @@ mod tests {
             Ok(())
         }
 
-        fn recover((): (), (): (), _: Seed, now: Time) -> Result<Self, Infallible> {
+        fn recover((): (), (): (), _: quorate_machine::Seed, now: Time) -> Result<Self, Infallible> {
             Ok(Self { now })
         }
 

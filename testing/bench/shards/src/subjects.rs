@@ -46,10 +46,6 @@ impl Subject for Node {
             .expect("the configuration is valid")
     }
 
-    fn new_cluster() -> Command {
-        Command::new_cluster()
-    }
-
     fn new_cluster() -> Option<Command> {
         Some(Command::new_cluster())
     }
@@ -61,9 +57,6 @@ impl Subject for Node {
     fn is_written(event: Event) -> bool {
         if matches!(event, Event::Done { tag: NEW_CLUSTER, result: Ok(_) }) {
             return false;
-        }
-        if matches!(&event, Event::Done { result: Ok(replies), .. } if replies.is_empty()) {
-            return false; // the new cluster
         }
 
         assert!(
@@ -82,10 +75,6 @@ impl Subject for Single {
         let config = (replica::Config::new(RaftConfig::new(id, voters)), Sink);
         Self::recover(config, <Self as Durable>::Image::default(), Seed::from_parts(id.0, 0), Time::ZERO)
             .expect("the configuration is valid")
-    }
-
-    fn new_cluster() -> Self::Command {
-        replica::Command::NewCluster
     }
 
     fn new_cluster() -> Option<Self::Command> {
