@@ -82,7 +82,14 @@ pub(crate) fn a_lost_disk_waits_until_it_is_replaced() {
         body["error"].as_str()?.contains(&Waiting::Replacement.to_string()).then_some(())
     });
 
-    assert_eq!(cluster.retry(1, "PUT /members/3/disk", &json!(cluster.addresses[2])), (200, Value::Null));
+    // Node 3 may have been the leader, and this request does not wait for an election.
+    let address = json!(cluster.addresses[2]);
+    let replace = |id| cluster.send(id, "PUT /members/3/disk", &address).ok();
+    let reply = eventually("a leader replaces the disk", || {
+        [1, 2].into_iter().filter_map(replace).find(|(status, _)| *status != 503)
+    });
+    assert_eq!(reply, (200, Value::Null));
+
     drop(one);
     let count = eventually("node 3 serves a read", || {
         cluster.send(3, "GET /stock/bolt", &Value::Null).ok().filter(|(status, _)| *status != 503)
