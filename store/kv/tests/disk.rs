@@ -2,14 +2,14 @@
 
 use std::{path::Path, process::Command, time::Duration};
 
-use quorate_kv::NodeConfig;
+use quorate_kv::{Network, Node, NodeConfig};
 use tokio::{
     io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader},
     net::TcpStream,
     time::Instant,
 };
 
-use crate::server::{any_port, connect, expect, page, send_concurrently, start};
+use crate::server::{any_port, config, connect, create_cluster, expect, page, send_concurrently};
 
 const TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -63,15 +63,14 @@ async fn set(client: &mut TcpStream, key: usize) -> String {
 pub(crate) async fn a_node_with_a_full_disk_reads_and_deletes_and_can_be_started() {
     let mount_point = tempfile::tempdir().unwrap();
     let _disk = SmallDisk::mount(mount_point.path());
-    let data = mount_point.path().join("data");
     let start_node = || {
-        start(|config| {
-            limit(config);
-            config.data.clone_from(&data);
-        })
+        let mut config = config(&mount_point);
+        limit(&mut config);
+        Node::start_on(Network::default(), config)
     };
 
-    let (node, _unused) = start_node().await;
+    let node = start_node().await.unwrap();
+    create_cluster(std::slice::from_ref(&node)).await;
     let mut client = connect(&node).await;
     expect(&mut client, b"SET lock mine PX 600000\r\nSET count 1\r\n", b"+OK\r\n+OK\r\n").await;
     assert!(page(&node, "/metrics").await.contains("\nquorate_disk_full 0\n"));
@@ -96,7 +95,7 @@ pub(crate) async fn a_node_with_a_full_disk_reads_and_deletes_and_can_be_started
     expect(&mut both[1], b"", b":3\r\n").await;
     node.stop().await.unwrap();
 
-    let (node, _unused) = start_node().await;
+    let node = start_node().await.unwrap();
     let mut client = connect(&node).await;
     expect(&mut client, b"STRLEN k0\r\n", b":50000\r\n").await;
     let names: Vec<_> = (0..keys).map(|key| format!("k{key}")).collect();

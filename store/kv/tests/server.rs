@@ -23,7 +23,7 @@ pub(crate) fn any_port() -> SocketAddr {
     SocketAddr::from(([127, 0, 0, 1], 0))
 }
 
-fn config(folder: &tempfile::TempDir) -> NodeConfig {
+pub(crate) fn config(folder: &tempfile::TempDir) -> NodeConfig {
     let identity = Identity { cluster: "test".to_owned(), node: NodeId(1) };
     let peers = BTreeMap::from([(NodeId(1), any_port())]);
     NodeConfig::new(identity, folder.path().join("data"), any_port(), peers).unwrap()
