@@ -11,20 +11,16 @@ use serde::{Serialize, de::DeserializeOwned};
 
 use crate::{applier::without_panic, shape::Shape};
 
-pub(crate) const USUAL_CAUSES: &str = "usual causes are serde_json::Value, a skipped enum variant that is not the last, \
-    and serde's attributes skip_serializing_if, tag, untagged and flatten";
+pub(crate) const USUAL_CAUSES: &str = "it is stored by position, where the usual causes are serde_json::Value, Decimal, a skipped \
+    enum variant that is not the last, and serde's attributes skip_serializing_if, tag, untagged and flatten";
 
-pub(crate) struct Encoded {
-    pub(crate) shape: Shape,
-    pub(crate) bytes: Vec<u8>,
+struct Encoded {
+    shape: Shape,
+    bytes: Vec<u8>,
 }
 
 /// Judges a round trip that has changed a shape. `next_trip` makes one more, and returns the shape after it.
-pub(crate) fn is_accident(
-    written: &Encoded,
-    read: &Encoded,
-    next_trip: &mut dyn FnMut() -> Option<Shape>,
-) -> bool {
+fn is_accident(written: &Encoded, read: &Encoded, next_trip: &mut dyn FnMut() -> Option<Shape>) -> bool {
     if has_shifted_fields(written, read) {
         return true;
     }
@@ -127,5 +123,5 @@ fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Option<T> {
 
 /// The message for `what`, such as "a row", if it cannot be decoded or is misread.
 pub fn not_readable(what: &str, type_name: &str) -> String {
-    format!("{what} of the type {type_name} cannot be read back from its bytes; {USUAL_CAUSES}")
+    format!("{what} of the type {type_name} cannot be read back from its bytes: {USUAL_CAUSES}")
 }

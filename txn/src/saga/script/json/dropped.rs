@@ -6,9 +6,8 @@
 
 use alloc::{collections::BTreeMap, format, string::String, vec, vec::Vec};
 
+use quorate_machine::stored_value::hash;
 use serde_json::value::RawValue;
-
-use crate::saga::digest::hash;
 
 /// Replaces a value that is written differently. An enum with `serde(other)` reads it like any variant that it lacks.
 const STRING: &[u8] = br#""\u0000?""#;

@@ -16,18 +16,26 @@ use foldhash::quality::FixedState;
 use serde::{Serialize, Serializer, ser};
 use thiserror::Error;
 
+use super::without_sign_of_zero;
+
 type Result<T> = core::result::Result<T, DigestError>;
 type Name = &'static str;
 
 /// The digest of a value that has at most `depth_max` levels. It is never stored, and may differ between platforms.
-pub(super) fn digest<T: Serialize + ?Sized>(value: &T, depth_max: usize) -> Result<u64> {
+///
+/// # Errors
+/// If it has more levels, or cannot be serialized.
+pub fn digest<T: Serialize + ?Sized>(value: &T, depth_max: usize) -> Result<u64> {
     value.serialize(Digest { levels_left: depth_max })
 }
 
-#[derive(Debug, PartialEq, Eq, Error)]
-pub(super) enum DigestError {
+/// Why a value has no digest.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
+pub enum DigestError {
+    /// It has more levels than the limit.
     #[error("the value is nested too deeply")]
     TooDeep,
+    /// Its `Serialize` has failed.
     #[error("the value cannot be serialized")]
     Rejected,
 }
@@ -38,7 +46,9 @@ impl ser::Error for DigestError {
     }
 }
 
-pub(super) fn hash(value: impl Hash) -> u64 {
+/// A fast hash that is never stored.
+#[inline]
+pub fn hash(value: impl Hash) -> u64 {
     FixedState::default().hash_one(value)
 }
 
@@ -123,7 +133,7 @@ impl Serializer for Digest {
         11 serialize_f64(value: f64) = value.to_bits();
         12 serialize_bool(value: bool) = value;
         13 serialize_char(value: char) = value;
-        14 serialize_str(value: &str) = value;
+        14 serialize_str(value: &str) = without_sign_of_zero(value);
         15 serialize_bytes(value: &[u8]) = value;
         16 serialize_none() = ();
         17 serialize_unit() = ();

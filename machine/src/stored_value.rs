@@ -1,0 +1,23 @@
+//! Checks that a user's value survives being stored. For `quorate-txn` and `quorate-replica`; not part of the public API.
+//!
+//! A writer reads its value back, and compares the two by their [`digest`]. A reader writes its value again, and looks
+//! for the [`Leaves`] of the stored one.
+
+mod digest;
+mod leaves;
+
+pub use self::{
+    digest::{DigestError, digest, hash},
+    leaves::{Leaf, Leaves},
+};
+
+/// A decimal type writes a negated zero with its sign, and reads it without. It is the same number.
+#[inline]
+fn without_sign_of_zero(text: &str) -> &str {
+    match text.strip_prefix('-') {
+        Some(digits) if digits.starts_with('0') && digits.bytes().all(|digit| b"0.".contains(&digit)) => {
+            digits
+        }
+        _ => text,
+    }
+}
