@@ -4,9 +4,9 @@ use std::{fmt::Debug, time::Duration};
 
 use quorate_machine::{Durable, NodeId};
 use quorate_quorum::Voters;
-use quorate_raft::{ClusterId, Identity, Image, Peer, Stage, WalId};
+use quorate_raft::{ClusterId, Entry, Identity, Image, Peer, Stage, WalId};
 use quorate_replica::{
-    Command, Config, Event, Query, Replica, SnapshotReader, SnapshotWriter, StateMachine, Unreadable,
+    Broken, Command, Config, Event, Query, Replica, SnapshotReader, SnapshotWriter, StateMachine, Unreadable,
 };
 use serde::{Serialize, de::DeserializeOwned};
 
@@ -84,6 +84,26 @@ impl<C: Serialize + DeserializeOwned> StateMachine for Sum<C> {
     }
 }
 
+/// Holds the value of its last command.
+pub(crate) struct Register<T>(pub(crate) T);
+
+impl<T: Serialize + DeserializeOwned> StateMachine for Register<T> {
+    type Command = T;
+    type Reply = ();
+
+    fn apply(&mut self, value: T) {
+        self.0 = value;
+    }
+
+    fn snapshot(&mut self, to: &mut SnapshotWriter) {
+        to.write(&self.0);
+    }
+
+    fn restore(&mut self, from: &mut SnapshotReader<'_>) -> Result<(), Unreadable> {
+        from.read_into(&mut self.0)
+    }
+}
+
 /// The disk of node `id` in a cluster that the `initial` members have just created. It is empty on any other node.
 pub(crate) fn founded_image(id: NodeId, initial: impl IntoIterator<Item = NodeId>) -> Image {
     let peer = |node: NodeId| Peer { node, wal: WalId(100 + node.0 % 100) };
@@ -113,6 +133,22 @@ pub(crate) fn image_without_id() -> Image {
     Image { incarnation: 1, ..Image::default() }
 }
 
+/// The formats of a log entry with a command.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum EntryKind {
+    Positions,
+    Names,
+    NamesAndInitialState,
+}
+
+pub(crate) fn kind_of(entry: &Entry) -> Option<EntryKind> {
+    match entry.payload.data()?[9] {
+        2 => Some(EntryKind::Names),
+        3 => Some(EntryKind::NamesAndInitialState),
+        _ => Some(EntryKind::Positions),
+    }
+}
+
 pub(crate) fn config() -> Config {
     Config::new(quorate_raft::Config::new(NodeId(1), Voters::majority([NodeId(1)]).unwrap()))
 }
@@ -129,6 +165,11 @@ impl<S: StateMachine<Reply: Debug>> Lab<S> {
         Self::recover(config, state, founded_image(NodeId(1), [NodeId(1)]), 1)
     }
 
+    /// Starts the only node of a cluster that 0.1.13 has created, and which so stores positions.
+    pub(crate) fn start_by_position(config: Config, state: S) -> Self {
+        Self::recover(config, state, image_without_id(), 1)
+    }
+
     fn recover(config: Config, state: S, image: Image, seed: u64) -> Self {
         let mut lab = quorate_machine::Lab::with_seed(seed);
         lab.replace_disk(NodeId(1), image);
@@ -138,8 +179,13 @@ impl<S: StateMachine<Reply: Debug>> Lab<S> {
 
     /// Starts the node again with what is on its disk. `state` is the state before the first command.
     pub(crate) fn restart<T: StateMachine<Reply: Debug>>(mut self, config: Config, state: T) -> Lab<T> {
+        let disk = self.disk().clone();
+        Lab::recover(config, state, disk, self.seed + 1)
+    }
+
+    pub(crate) fn disk(&mut self) -> &Image {
         self.lab.run(Duration::from_secs(1)); // until all is on disk
-        Lab::recover(config, state, self.lab.disk(NodeId(1)).unwrap().clone(), self.seed + 1)
+        self.lab.disk(NodeId(1)).unwrap()
     }
 
     pub(crate) fn replica(&self) -> &Node<S> {
@@ -151,6 +197,16 @@ impl<S: StateMachine<Reply: Debug>> Lab<S> {
             Some(Event::Applied { reply, .. }) => reply,
             other => panic!("{other:?}"),
         }
+    }
+
+    /// Waits until the node has applied its log, or has stopped.
+    pub(crate) fn replay(&mut self) -> Result<&S, Broken> {
+        for event in self.submit(Command::ReadBarrier) {
+            if let Event::Broken(why) = event {
+                return Err(why);
+            }
+        }
+        Ok(self.replica().state())
     }
 
     /// Submits a command, runs the node until the command has ended, and returns all events but changes of

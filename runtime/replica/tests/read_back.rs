@@ -1,7 +1,8 @@
-//! Commands and snapshots that can be encoded, but not decoded again.
+//! Commands and snapshots that can be encoded by position, but not decoded again.
 
 use quorate_replica::{
-    Broken, Command, Event, Failure, SnapshotReader, SnapshotWriter, StateMachine, Unreadable, read_back,
+    Broken, Command, Encoding, Event, Failure, SnapshotReader, SnapshotWriter, StateMachine, Unreadable,
+    read_back,
 };
 use serde::{Deserialize, Serialize};
 
@@ -38,6 +39,7 @@ impl Total {
 impl StateMachine for Total {
     type Command = u64;
     type Reply = ();
+    const ENCODING: Encoding = Encoding::Positions;
 
     fn apply(&mut self, number: u64) {
         self.value.number += number;
@@ -55,10 +57,6 @@ impl StateMachine for Total {
             Snapshots::Decodable => from.read_into(&mut self.value.number),
             Snapshots::Undecodable => from.read_into(&mut self.value),
         }
-    }
-
-    fn empty(&self) -> Option<Self> {
-        Some(Self::new(self.snapshots))
     }
 }
 
@@ -78,7 +76,7 @@ fn a_command_that_cannot_be_read_is_not_written() {
         }
     }
 
-    let mut node = Lab::start(config(), Last(Noted::default()));
+    let mut node = Lab::start_by_position(config(), Last(Noted::default()));
     node.write(Noted { note: Some("x".into()), number: 1 });
     let events = node.submit(Command::Write(Noted { note: None, number: 2 }));
     let [Event::Failed { failure: failure @ Failure::NotReadable { .. }, .. }] = events[..] else {
@@ -93,10 +91,10 @@ fn a_command_that_cannot_be_read_is_not_written() {
 
 /// The log still has everything, so a fixed version of the program can continue.
 #[test]
-fn nothing_is_removed_from_the_log_for_a_snapshot_that_cannot_be_read() {
+pub(crate) fn nothing_is_removed_from_the_log_for_a_snapshot_that_cannot_be_read() {
     let mut settings = config();
     settings.snapshot_log_bytes_min = 1_000;
-    let mut node = Lab::start(settings.clone(), Total::new(Snapshots::Undecodable));
+    let mut node = Lab::start_by_position(settings.clone(), Total::new(Snapshots::Undecodable));
     let mut written = 0;
     let why = loop {
         let events = node.submit(Command::Write(1));
@@ -146,7 +144,7 @@ fn a_deeply_nested_command_is_applied_and_replayed() {
         }
     }
 
-    let mut node = Lab::start(config(), Depth(0));
+    let mut node = Lab::start_by_position(config(), Depth(0));
     node.write((1..300).fold(Nested(None), |inner, _| Nested(Some(Box::new(inner)))));
     let events = node.restart(config(), Depth(0)).submit(Command::Read(ReadNumber(|depth| depth.0)));
     assert!(matches!(events[..], [Event::Answered { answer: 300, .. }]), "{events:?}");

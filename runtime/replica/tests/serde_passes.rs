@@ -3,7 +3,7 @@
 use std::cell::Cell;
 
 use quorate_replica::{
-    Command, Event, Request, Response, Sessions, SnapshotError, SnapshotReader, SnapshotWriter, StateMachine,
+    Encoding, Request, Response, Sessions, SnapshotError, SnapshotReader, SnapshotWriter, StateMachine,
     write_state,
 };
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
@@ -37,6 +37,7 @@ struct Echo;
 impl StateMachine for Echo {
     type Command = Counted;
     type Reply = Counted;
+    const ENCODING: Encoding = Encoding::Positions;
 
     fn apply(&mut self, command: Counted) -> Counted {
         command
@@ -51,13 +52,16 @@ impl StateMachine for Echo {
 
 #[test]
 fn a_command_of_any_length_is_serialized_three_times() {
-    let mut node = Lab::start(config(), Sum::new(|_: Counted, count| count + 1));
-    for length in [1, 1_000, 100_000] {
-        ENCODINGS.set(0);
-        let events = node.submit(Command::Write(Counted::Text("x".repeat(length))));
+    for start in [Lab::start, Lab::start_by_position] {
+        let mut node = start(config(), Sum::new(|_: Counted, count| count + 1));
+        // Until a node knows its cluster's encoding, it needs both.
+        node.write(Counted::Text(String::new()));
 
-        assert!(matches!(events[..], [.., Event::Applied { .. }]), "{events:?}");
-        assert_eq!(ENCODINGS.get(), 3, "with {length} bytes");
+        for length in [1, 1_000, 100_000] {
+            ENCODINGS.set(0);
+            node.write(Counted::Text("x".repeat(length)));
+            assert_eq!(ENCODINGS.get(), 3, "with {length} bytes");
+        }
     }
 }
 
@@ -84,7 +88,8 @@ fn a_snapshot_checks_only_the_replies_of_sessions_that_were_used_since_the_last(
         ENCODINGS.set(0);
         DECODINGS.set(0);
         write_state(&mut state, 1 << 18).unwrap();
-        assert_eq!(ENCODINGS.get(), 100 + 3 * used);
-        assert_eq!(DECODINGS.get(), used);
+        // The table is read back as a whole too.
+        assert_eq!(ENCODINGS.get(), 3 * (100 + used));
+        assert_eq!(DECODINGS.get(), 100 + used);
     }
 }

@@ -19,7 +19,7 @@ pub(crate) struct Counter {
     unwritten: usize,
     /// How many bytes of the ballast are still to be read.
     unread: usize,
-    /// How many bytes follow the sum. They are never read, so any counter can restore the snapshot.
+    /// How many bytes follow the sum. Any counter can restore the snapshot.
     padding: usize,
 }
 
@@ -74,7 +74,9 @@ impl StateMachine for Counter {
             from.to_be_continued();
             return Ok(());
         }
-        from.read_into(&mut self.sum)
+        self.sum = from.read()?;
+        from.parts(); // skips the padding
+        Ok(())
     }
 
     fn empty(&self) -> Option<Self> {

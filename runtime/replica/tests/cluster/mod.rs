@@ -3,6 +3,7 @@
 mod client;
 mod counter;
 pub(crate) mod driver;
+pub(crate) mod encodings;
 mod late;
 pub(crate) mod load;
 pub(crate) mod marks;
@@ -31,8 +32,6 @@ pub(crate) use late::Late;
 use options::Options;
 use rescues::Rescues;
 use session_clients::SessionClients;
-
-use crate::lab::founded_image;
 
 pub(crate) type Counters = Sessions<Counter>;
 type SumQuery = fn(&Counters) -> i64;
@@ -216,8 +215,8 @@ impl<K: Kind> Subject for Cluster<K> {
     fn first_image(&self, id: NodeId, plan: &Plan) -> Image {
         match self.clients {
             Clients::ReplacingDisks => Image::default(),
-            Clients::Reconfiguring => founded_image(id, NodeSet::first(3).iter()),
-            _ => founded_image(id, NodeSet::first(plan.nodes).iter()),
+            Clients::Reconfiguring => Options::of(plan).first_image(id, 3),
+            _ => Options::of(plan).first_image(id, plan.nodes),
         }
     }
 
@@ -319,6 +318,8 @@ impl<K: Kind> Subject for Cluster<K> {
                 node.machine().and_then(|machine| Some((machine.applied().0, machine.sum()?)))
             }),
             Box::new(Rescues::default()),
+            encodings::one_per_cluster::<Self>(|machine| machine.raft()),
+            encodings::initial_state_comes_first::<Self>(|machine| machine.raft()),
             invariant("reads ask a quorum unless leases are on", |view: &View<'_, Self>, step| {
                 let node = view.node(step.node).and_then(|node| node.machine());
                 if node.is_some_and(|node| node.has_read_by_lease()) && !Options::of(view.plan()).uses_leases

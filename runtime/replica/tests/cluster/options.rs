@@ -4,7 +4,10 @@ use core::time::Duration;
 
 use quorate_machine::{NodeId, Rng, Time};
 use quorate_quorum::Voters;
+use quorate_raft::Image;
 use quorate_sim::{Fault, Loss, NodeSet, Plan, Trigger, Who, harness::pick};
+
+use crate::lab::{founded_image, image_without_id};
 
 /// Leases are safe while no clock runs a third faster than another: (1 + 0.14) / (1 − 0.14) is just below
 /// that.
@@ -29,6 +32,8 @@ pub(crate) struct Options {
     pub(crate) keeps_state: bool,
     /// A joining node is configured with one member, not with all.
     pub(crate) has_one_contact: bool,
+    /// The initial members have disks of 0.1.13, so the cluster stores positions.
+    has_old_disks: bool,
 }
 
 impl Options {
@@ -50,6 +55,16 @@ impl Options {
         quorate_raft::Config { lease_reads: self.uses_leases, ..quorate_raft::Config::new(id, voters) }
     }
 
+    /// The first disk of a node, in a cluster with `initial` initial members.
+    pub(crate) fn first_image(self, id: NodeId, initial: u8) -> Image {
+        let members = NodeSet::first(initial);
+        if self.has_old_disks && members.contains(id) {
+            image_without_id()
+        } else {
+            founded_image(id, members.iter())
+        }
+    }
+
     fn draw(seed: u64) -> Self {
         let mut rng = Rng::new(seed).fork(OPTIONS_STREAM);
         let mut one_in = |count| rng.below(count) == 0;
@@ -59,6 +74,7 @@ impl Options {
             replays_slowly: one_in(4),
             keeps_state: one_in(4),
             has_one_contact: one_in(2),
+            has_old_disks: one_in(3),
         }
     }
 }

@@ -24,14 +24,12 @@ use self::{
     database::Database,
     node::{Node, NodeCommand, NodeEvent},
 };
-use crate::{
-    cluster::{
-        self,
-        driver::{self, Driven, Start},
-        load::{self, FIRST_UNDER_LOAD},
-        options::{self, Options},
-    },
-    lab::founded_image,
+use crate::cluster::{
+    self,
+    driver::{self, Driven, Start},
+    encodings,
+    load::{self, FIRST_UNDER_LOAD},
+    options::{self, Options},
 };
 
 /// The time between two commands of a steady load.
@@ -181,7 +179,7 @@ impl Subject for Cluster {
     }
 
     fn first_image(&self, id: NodeId, plan: &Plan) -> Image {
-        founded_image(id, NodeSet::first(if *self == Self::Fixed { plan.nodes } else { 3 }).iter())
+        Options::of(plan).first_image(id, if *self == Self::Fixed { plan.nodes } else { 3 })
     }
 
     fn are_equivalent(&self, checkpoint: &Image, records: &Image) -> bool {
@@ -231,7 +229,9 @@ impl Subject for Cluster {
     }
 
     fn invariants(&self) -> Vec<Box<dyn Invariant<Self>>> {
-        checks::invariants(*self)
+        let mut invariants = checks::invariants(*self);
+        invariants.push(encodings::one_per_cluster::<Self>(|machine| machine.inner.raft()));
+        invariants
     }
 
     fn marks(&self) -> &'static [&'static str] {

@@ -1,0 +1,242 @@
+//! A log is applied only to the initial state with which its cluster began.
+
+use std::{
+    collections::{BTreeMap, HashSet},
+    time::Duration,
+};
+
+use quorate_machine::NodeId;
+use quorate_quorum::Voters;
+use quorate_replica::{
+    Broken, Command, Config, Event, Failure, RaftConfig, Seen, SnapshotReader, SnapshotWriter, StateMachine,
+    Unreadable, read_state, replay,
+};
+use serde::{Deserialize, Serialize, de::DeserializeOwned};
+
+use crate::lab::{EntryKind, Lab, Node, config, founded, kind_of};
+
+const MEMBERS: [NodeId; 3] = [NodeId(1), NodeId(2), NodeId(3)];
+const SECOND: Duration = Duration::from_secs(1);
+
+/// A value that no command changes, and the number of commands.
+struct Hall<T> {
+    plan: T,
+    bookings: u64,
+}
+
+const fn hall<T>(plan: T) -> Hall<T> {
+    Hall { plan, bookings: 0 }
+}
+
+impl<T: Serialize + DeserializeOwned> StateMachine for Hall<T> {
+    type Command = String;
+    type Reply = u64;
+
+    fn apply(&mut self, _: String) -> u64 {
+        self.bookings += 1;
+        self.bookings
+    }
+
+    fn snapshot(&mut self, to: &mut SnapshotWriter) {
+        to.write(&self.plan);
+        to.write(&self.bookings);
+    }
+
+    fn restore(&mut self, from: &mut SnapshotReader<'_>) -> Result<(), Unreadable> {
+        self.plan = from.read()?;
+        from.read_into(&mut self.bookings)
+    }
+}
+
+#[derive(Serialize, Deserialize)]
+struct Plan {
+    seats: u32,
+}
+
+#[derive(Serialize, Deserialize)]
+struct LaterPlan {
+    seats: u64,
+    balcony: Option<u32>,
+    #[serde(default)]
+    blocked: Vec<u32>,
+}
+
+/// The bookings after a restart with another initial state.
+fn restarted<Old, New>(config: &Config, old: Old, new: New) -> Result<u64, String>
+where
+    Old: Serialize + DeserializeOwned,
+    New: Serialize + DeserializeOwned,
+{
+    let mut node = Lab::start(config.clone(), hall(old));
+    node.write("ann".into());
+
+    let mut node = node.restart(config.clone(), hall(new));
+    match node.replay() {
+        Ok(hall) => Ok(hall.bookings),
+        Err(Broken::InitialState(why)) => {
+            assert!(node.replica().state_with(Seen::default()).is_none());
+            Err(why.to_string())
+        }
+        Err(why) => panic!("{why}"),
+    }
+}
+
+#[test]
+pub(crate) fn a_node_with_another_initial_state_stops_and_names_the_field() {
+    let differs = |field| Err(format!("the field {field:?} differs"));
+    let later = |balcony| LaterPlan { seats: 100, balcony, blocked: Vec::new() };
+
+    assert_eq!(restarted(&config(), Plan { seats: 100 }, Plan { seats: 50 }), differs("seats"));
+    assert_eq!(restarted(&config(), Plan { seats: 100 }, later(Some(20))), differs("balcony"));
+    assert_eq!(restarted(&config(), later(Some(20)), later(None)), differs("balcony"));
+
+    let prices =
+        |names: &[&str]| names.iter().map(|name| ((*name).to_owned(), 1)).collect::<BTreeMap<_, u8>>();
+    assert_eq!(restarted(&config(), prices(&["stalls"]), prices(&["stalls", "box"])), differs("box"));
+}
+
+#[test]
+pub(crate) fn the_same_initial_state_may_have_new_fields_and_another_order() {
+    let later = LaterPlan { seats: 100, balcony: None, blocked: Vec::new() };
+    assert_eq!(restarted(&config(), Plan { seats: 100 }, later), Ok(1));
+
+    let seats = || (0..100).collect::<HashSet<u32>>();
+    assert_eq!(restarted(&config(), seats(), seats()), Ok(1));
+}
+
+#[test]
+pub(crate) fn an_initial_state_that_exceeds_an_entry_is_compared_by_its_checksum() {
+    let mut small = config();
+    small.raft.proposal_bytes_max = 100;
+    let seats = |count| (0..count).collect::<HashSet<u32>>();
+
+    assert_eq!(restarted(&small, seats(1_000), seats(1_000)), Ok(1));
+    assert_eq!(restarted(&small, seats(1_000), seats(999)), Err("its checksum differs".into()));
+}
+
+#[test]
+fn the_first_command_may_be_as_long_as_any_other() {
+    let mut small = config();
+    small.raft.proposal_bytes_max = 100;
+
+    let is_applied = |node: &mut Lab<Hall<u8>>, length| {
+        matches!(node.submit(Command::Write("x".repeat(length)))[..], [Event::Applied { .. }])
+    };
+    let mut used = Lab::start(small.clone(), hall(0));
+    used.write(String::new());
+    for length in 70..100 {
+        let mut new = Lab::start(small.clone(), hall(0));
+        assert_eq!(is_applied(&mut new, length), is_applied(&mut used, length), "{length}");
+    }
+}
+
+#[test]
+pub(crate) fn a_stopped_nodes_log_is_not_replayed_on_another_initial_state() {
+    let mut node = Lab::start(config(), hall(100));
+    node.write("ann".into());
+
+    assert!(matches!(replay(&mut hall(50), node.disk()), Err(Broken::InitialState(_))));
+    assert_eq!(replay(&mut hall(100), node.disk()), Ok(()));
+}
+
+fn cluster<S: StateMachine>(state: impl Fn(NodeId) -> S) -> quorate_machine::Lab<Node<S>> {
+    let mut lab = founded(quorate_machine::Lab::new(), &MEMBERS);
+    for id in MEMBERS {
+        let config = Config::new(RaftConfig::new(id, Voters::majority(MEMBERS).unwrap()));
+        lab.start(id, (config, state(id))).unwrap();
+    }
+    lab.run(SECOND);
+    lab
+}
+
+#[test]
+fn a_member_with_another_initial_state_stops_and_the_others_continue() {
+    let mut lab = cluster(|id| hall(if id == NodeId(3) { 50 } else { 100 }));
+    lab.submit(NodeId(1), Command::Write("ann".into()));
+    lab.run(SECOND * 2);
+
+    assert_eq!(MEMBERS.map(|id| lab.node(id).unwrap().is_broken()), [false, false, true]);
+    assert_eq!(MEMBERS.map(|id| lab.node(id).unwrap().state().bookings), [1, 1, 0]);
+}
+
+#[test]
+pub(crate) fn of_concurrent_first_commands_one_per_node_carries_the_state_and_only_the_first_counts() {
+    let mut lab = cluster(|_| hall(100));
+    for id in MEMBERS {
+        for _ in 0..10 {
+            lab.submit(id, Command::Write("ann".into()));
+        }
+    }
+    lab.run(SECOND);
+
+    let node = lab.node(NodeId(1)).unwrap();
+    let kinds: Vec<_> = node.raft().entries().filter_map(|(_, entry)| kind_of(entry)).collect();
+    assert_eq!(kinds[0], EntryKind::NamesAndInitialState);
+    assert_eq!(kinds.iter().filter(|kind| **kind == EntryKind::NamesAndInitialState).count(), 3);
+    assert_eq!(MEMBERS.map(|id| lab.node(id).unwrap().state().bookings), [30; 3]);
+}
+
+#[test]
+fn the_next_command_carries_the_state_if_the_first_fails() {
+    let mut lab = cluster(|_| hall(100));
+    let too_large = lab.submit(NodeId(1), Command::Write("x".repeat(2 << 20)));
+    lab.submit(NodeId(1), Command::Write("ann".into()));
+    lab.run(SECOND);
+
+    let is_rejected = |(_, event): &(_, Event<u64, u64>)| matches!(event, Event::Failed { tag, failure: Failure::TooLarge { .. } } if *tag == too_large);
+    assert!(lab.take_events().iter().any(is_rejected));
+    let first = lab.node(NodeId(2)).unwrap().raft().entries().find_map(|(_, entry)| kind_of(entry));
+    assert_eq!(first, Some(EntryKind::NamesAndInitialState));
+}
+
+/// Writes the number of its commands in many pieces.
+#[derive(Default)]
+struct Slow {
+    commands: u64,
+    frozen: u64,
+    pieces_left: u32,
+}
+
+const PIECES: u32 = 200;
+
+impl StateMachine for Slow {
+    type Command = ();
+    type Reply = ();
+
+    fn apply(&mut self, (): ()) {
+        self.commands += 1;
+    }
+
+    fn snapshot(&mut self, to: &mut SnapshotWriter) {
+        if to.is_new() {
+            self.frozen = self.commands;
+            self.pieces_left = PIECES;
+        }
+
+        to.write(&self.frozen);
+        self.pieces_left = self.pieces_left.saturating_sub(1);
+        if self.pieces_left > 0 {
+            to.to_be_continued();
+        }
+    }
+
+    fn restore(&mut self, from: &mut SnapshotReader<'_>) -> Result<(), Unreadable> {
+        for _ in 0..PIECES {
+            self.commands = from.read()?;
+        }
+        Ok(())
+    }
+}
+
+#[test]
+pub(crate) fn the_comparison_does_not_spoil_a_snapshot_that_is_being_written() {
+    let mut lab = cluster(|_| Slow::default());
+    lab.submit(NodeId(1), Command::Write(()));
+    lab.run(Duration::from_millis((PIECES / 2).into()));
+    lab.submit(NodeId(2), Command::Snapshot);
+    lab.run(SECOND);
+
+    let snapshot = |(_, event)| if let Event::Snapshot { parts, .. } = event { Some(parts) } else { None };
+    let parts = lab.take_events().into_iter().find_map(snapshot).unwrap();
+    assert_eq!(read_state(&mut Slow::default(), &parts), Ok(()));
+}
