@@ -70,7 +70,7 @@ pub fn is_misread<T: Serialize + DeserializeOwned>(written: &T, read: &T) -> boo
 
 /// Whether `bytes`, the encoding of `written`, decode as another value. It does not decode plain data.
 #[inline]
-pub fn would_be_misread<T: Serialize + DeserializeOwned>(written: &T, bytes: &[u8]) -> bool {
+pub(crate) fn would_be_misread<T: Serialize + DeserializeOwned>(written: &T, bytes: &[u8]) -> bool {
     let Some(shape) = shape_at_risk(written) else { return false };
     decode::<T>(bytes).is_some_and(|read| is_shape_misread(shape, || bytes.to_vec(), &read))
 }
@@ -122,6 +122,6 @@ fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Option<T> {
 }
 
 /// The message for `what`, such as "a row", if it cannot be decoded or is misread.
-pub fn not_readable(what: &str, type_name: &str) -> String {
+pub(crate) fn not_readable(what: &str, type_name: &str) -> String {
     format!("{what} of the type {type_name} cannot be read back from its bytes: {USUAL_CAUSES}")
 }

@@ -12,7 +12,7 @@ const STACK_BYTES: usize = 256;
 
 /// A buffer on the stack, which spills to the heap whenever it is full.
 #[derive(Debug)]
-pub struct SpillBuffer {
+pub(crate) struct SpillBuffer {
     /// The bytes that come before those in `stack`.
     heap: Vec<u8>,
     stack: [u8; STACK_BYTES],
@@ -32,13 +32,13 @@ impl SpillBuffer {
     /// # Errors
     /// If it cannot be serialized.
     #[inline]
-    pub fn encode(&mut self, value: &impl Serialize) -> postcard::Result<()> {
+    pub(crate) fn encode(&mut self, value: &impl Serialize) -> postcard::Result<()> {
         postcard::serialize_with_flavor(value, self)
     }
 
     /// Appends raw bytes.
     #[inline]
-    pub fn put(&mut self, bytes: &[u8]) {
+    pub(crate) fn put(&mut self, bytes: &[u8]) {
         let end = self.stack_len + bytes.len();
         if let Some(free) = self.stack.get_mut(self.stack_len..end) {
             free.copy_from_slice(bytes);
@@ -78,13 +78,13 @@ impl SpillBuffer {
 
     /// All bytes, unless some have spilled.
     #[inline]
-    pub fn on_stack(&self) -> Option<&[u8]> {
+    pub(crate) fn on_stack(&self) -> Option<&[u8]> {
         if self.heap.is_empty() { Some(&self.stack[..self.stack_len]) } else { None }
     }
 
     /// Takes all bytes, in a vector without spare capacity.
     #[inline]
-    pub fn take(&mut self) -> Vec<u8> {
+    pub(crate) fn take(&mut self) -> Vec<u8> {
         if self.stack_len == 0 && self.heap.len() == self.heap.capacity() {
             return mem::take(&mut self.heap);
         }

@@ -18,6 +18,7 @@ use std::{
 use bytes::Bytes;
 use quorate_hashring::Hashing;
 use quorate_machine::NodeId;
+use quorate_replica::Encoding;
 use serde::{Deserialize, Serialize};
 
 pub(crate) use self::edit::{Directory, Edit};
@@ -56,6 +57,10 @@ pub(crate) struct Table {
     silent: BTreeSet<NodeId>,
     /// Whether nodes or shards have changed since the latest plan.
     needs_plan: bool,
+    /// Whether the shards store the user's values with names. It is fixed at the bootstrap, and has its own place in a
+    /// snapshot.
+    #[serde(skip)]
+    has_names: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -91,6 +96,12 @@ pub(crate) struct Placement {
 }
 
 impl Table {
+    /// The encoding of the user's values. `None` until the cluster is bootstrapped.
+    pub(crate) fn encoding(&self) -> Option<Encoding> {
+        self.layout?;
+        Some(if self.has_names { Encoding::Names } else { Encoding::Positions })
+    }
+
     /// The shard that owns a key. `None` until the cluster is bootstrapped.
     pub(crate) fn part_of(&self, key: &[u8]) -> Option<GroupId> {
         match self.layout? {

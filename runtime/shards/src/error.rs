@@ -30,10 +30,11 @@ pub enum Error {
     /// [`Settings::calls_bytes_max`](crate::Settings::calls_bytes_max) bytes.
     #[error("too many calls are waiting on this node")]
     Busy,
-    /// The call can never succeed: it is too large, names a key twice, or cannot be encoded.
+    /// The call is too large, names a key twice, or cannot be encoded. Or it is a query that the program on the shard's
+    /// leader cannot decode.
     #[error("invalid call: {0}")]
     Invalid(String),
-    /// The call **was executed**, but its reply is too large or cannot be encoded, or
+    /// The call **was executed**, but its reply is too large or cannot be encoded or decoded, or
     /// [`Part::read`](crate::Part::read) panicked.
     #[error("the call was executed, but has no reply: {0}")]
     NoReply(String),

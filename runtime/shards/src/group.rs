@@ -17,7 +17,7 @@ use std::{
 
 use quorate_machine::{Effect, Input, InputOf, Machine, NodeId, Outbox, OutboxOf, Time};
 use quorate_raft::{Index, LogId, RaftNode};
-use quorate_replica::Unreadable;
+use quorate_replica::{Encoding, Unreadable};
 use serde::{Deserialize, Serialize};
 
 use self::{leader::Leader, quiesce::Clock};
@@ -41,6 +41,8 @@ pub(crate) struct Group {
     // Boxed, because the nodes of the fleet's B-tree are half empty.
     pub(crate) raft: Box<RaftNode>,
     pub(crate) replicated: Box<ReplicatedState>,
+    /// The encoding of the values in the log. The directory always has positions.
+    encoding: Encoding,
     pub(crate) applied: Index,
     /// The size in bytes of the entries since the latest snapshot, and of that snapshot.
     log_bytes: usize,
@@ -100,11 +102,13 @@ impl Group {
         id: GroupId,
         founders: Vec<NodeId>,
         raft: RaftNode,
+        encoding: Encoding,
         view: Arc<View>,
         now: Time,
     ) -> Self {
         let member = Member::from_raft(raft.status().id);
-        let state = if id == DIRECTORY { state::empty::<Directory>() } else { (view.config.empty)() };
+        let encoding = if id == DIRECTORY { Encoding::Positions } else { encoding };
+        let empty = if id == DIRECTORY { state::empty::<Directory> } else { view.config.empty };
         let mut clock = Clock::new(now);
 
         // The preferred leader times out first, but not after a restart: in a crash loop, it would win every
@@ -118,7 +122,8 @@ impl Group {
             member,
             founders,
             raft: Box::new(raft),
-            replicated: Box::new(ReplicatedState::new(state)),
+            replicated: Box::new(ReplicatedState::new(empty(encoding))),
+            encoding,
             applied: Index::ZERO,
             log_bytes: 0,
             snapshot_bytes: 0,

@@ -13,6 +13,7 @@ pub mod machine;
 pub mod operations;
 mod part;
 mod queue_map;
+mod read_back;
 mod replicated_state;
 mod request;
 mod running;
@@ -22,7 +23,9 @@ mod state;
 
 // Types of the public interface, so that users depend on this crate alone.
 pub use quorate_host::{Address, CertificateFiles, Limits};
-pub use quorate_replica::{SnapshotError, SnapshotReader, SnapshotWriter, StateMachine, Unreadable};
+pub use quorate_replica::{
+    Encoding, SnapshotError, SnapshotReader, SnapshotWriter, StateMachine, Unreadable,
+};
 pub use quorate_service::block_on;
 
 pub use crate::{

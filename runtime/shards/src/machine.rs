@@ -11,6 +11,7 @@ mod catch_up;
 mod command;
 mod config;
 mod disk;
+mod encoded;
 mod exports;
 mod founding;
 mod message;

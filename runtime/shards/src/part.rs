@@ -6,6 +6,9 @@ use serde::{Serialize, de::DeserializeOwned};
 /// The state of one shard: a [`StateMachine`] whose command is a key and a change. Each shard starts as
 /// `Self::default()`.
 ///
+/// A new cluster stores changes, replies and snapshots in the [`ENCODING`](StateMachine::ENCODING) of this type, and sends
+/// queries and answers in it. The default is [names](crate::Encoding::Names).
+///
 /// **A change or a query may use only the data of its own key.** Other keys may be in other shards, or locked
 /// by a transaction.
 #[doc(alias("Shard", "Partition", "Region", "Range", "Tablet"))]

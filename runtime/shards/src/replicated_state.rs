@@ -45,6 +45,8 @@ pub(crate) enum Entry {
     Release(GroupId),
     /// The oldest pending call of each node. The outcomes of earlier calls can be dropped.
     Forget(Vec<CallId>),
+    /// A snapshot of the user's state before the first change. Only clusters that store names have it.
+    Begin(Vec<Bytes>),
 }
 
 /// A result of an entry that the leader must act on.
@@ -125,6 +127,11 @@ impl ReplicatedState {
         }
     }
 
+    /// Whether the shard has seen no call, and has no data from a split or a backup.
+    pub(crate) fn is_unused(&self) -> bool {
+        self.sessions.is_empty() && !self.range.is_loaded()
+    }
+
     /// Applies an entry. Returns how many bytes an [`Entry::Release`] or [`Entry::Forget`] has freed.
     pub(crate) fn apply(&mut self, entry: Entry, results: &mut Vec<Applied>) -> Result<usize, Unreadable> {
         let mut dropped = 0;
@@ -146,6 +153,7 @@ impl ReplicatedState {
             Entry::Forget(oldest) => {
                 dropped = oldest.into_iter().map(|call| self.sessions.forget_before(call)).sum();
             }
+            Entry::Begin(state) => self.state.restore(&state)?,
         }
 
         self.cut_when_unlocked()?;

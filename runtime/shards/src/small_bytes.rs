@@ -50,7 +50,8 @@ impl From<&[u8]> for SmallBytes {
 impl From<Vec<u8>> for SmallBytes {
     #[inline]
     fn from(bytes: Vec<u8>) -> Self {
-        Self::inline(&bytes).unwrap_or_else(|| Self::Shared(bytes.into()))
+        // Spare capacity would stay in the sessions.
+        Self::inline(&bytes).unwrap_or_else(|| Self::Shared(bytes.into_boxed_slice().into()))
     }
 }
 

@@ -97,7 +97,7 @@ fn backup_with(
     Ok(file)
 }
 
-fn backup(cluster: &mut Cluster, on: u64) -> Result<Vec<u8>, BackupError> {
+pub(crate) fn backup(cluster: &mut Cluster, on: u64) -> Result<Vec<u8>, BackupError> {
     backup_with(cluster, on, |_, _| {})
 }
 

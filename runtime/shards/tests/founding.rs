@@ -3,7 +3,7 @@
 use std::{cell::Cell, rc::Rc};
 
 use quorate_shards::{
-    Backup, Error, Layout, Rescue,
+    Backup, Encoding, Error, Layout, Rescue,
     machine::{self, Command, Config, Durable as _, Image, Node, NodeId},
 };
 
@@ -164,6 +164,7 @@ pub(crate) fn a_cluster_of_the_last_release_splits_and_moves_without_wal_ids() {
     }
 
     cluster.settle(1);
+    assert_eq!(cluster.status(1).encoding, Some(Encoding::Positions));
     cluster.write(1, 200, 5).unwrap();
     split(&mut cluster, 100);
     cluster.call(1, Command::remove(NodeId(2))).unwrap();

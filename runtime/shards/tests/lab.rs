@@ -4,7 +4,7 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use quorate_shards::{
-    Error, Layout, Settings, Status,
+    Error, Layout, Part, Settings, Status,
     machine::{Command, Config, Event, Lab, Node, NodeId, Reply, Tag},
 };
 
@@ -41,9 +41,18 @@ impl Cluster {
     }
 
     pub(crate) fn start(&mut self, id: u64) {
-        let mut config = Config::new::<Bank>(NodeId(id), (1..=self.initial_members).map(NodeId));
+        self.start_as::<Bank>(id);
+    }
+
+    /// Starts or restarts a node with another type of shards.
+    pub(crate) fn start_as<S: Part>(&mut self, id: u64) {
+        self.lab.start(NodeId(id), self.config::<S>(id)).unwrap();
+    }
+
+    pub(crate) fn config<S: Part>(&self, id: u64) -> Config {
+        let mut config = Config::new::<S>(NodeId(id), (1..=self.initial_members).map(NodeId));
         config.settings = self.settings.clone();
-        self.lab.start(NodeId(id), config).unwrap();
+        config
     }
 
     /// Asks node 1 for a new cluster.
@@ -74,6 +83,10 @@ impl Cluster {
 
     /// Runs the cluster until this command has ended, and returns its balances.
     pub(crate) fn result(&mut self, tag: Tag) -> Result<Vec<i64>, Error> {
+        self.replies(tag)?.iter().map(Reply::decode).collect()
+    }
+
+    pub(crate) fn replies(&mut self, tag: Tag) -> Result<Vec<Reply>, Error> {
         while !self.results.contains_key(&tag) {
             let (_, event) = self.lab.next_event(self.settings.call_timeout * 2).expect("every call ends");
             if let Event::Done { tag, result } = event {
@@ -82,7 +95,7 @@ impl Cluster {
                 self.broken.push(why.to_string());
             }
         }
-        self.results.remove(&tag).unwrap()?.iter().map(Reply::decode).collect()
+        self.results.remove(&tag).unwrap()
     }
 
     pub(crate) fn call(&mut self, id: u64, command: Command) -> Result<Vec<i64>, Error> {

@@ -7,6 +7,7 @@ mod baseline;
 mod calls;
 mod cluster;
 mod damaged;
+mod encoding;
 mod founding;
 mod lab;
 mod misread;

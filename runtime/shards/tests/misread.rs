@@ -1,14 +1,14 @@
-//! Changes, queries and replies whose bytes decode as other values.
+//! Changes, queries and replies whose bytes by position decode as other values.
 
 use std::cell::Cell;
 
 use quorate_shards::{
-    Error, Layout, Part, SnapshotReader, SnapshotWriter, StateMachine, Unreadable,
+    Encoding, Error, Layout, Part, SnapshotReader, SnapshotWriter, StateMachine, Unreadable,
     machine::{Command, Config, NodeId},
 };
 use serde::{Deserialize, Serialize, Serializer};
 
-use crate::lab::Cluster;
+use crate::{encoding::ByPosition, lab::Cluster};
 
 /// `Deposit` is decoded as `Withdraw`, because serde counts the skipped variant only when it encodes.
 #[derive(Serialize, Deserialize)]
@@ -36,6 +36,8 @@ struct Till;
 impl StateMachine for Till {
     type Command = (u64, Payment);
     type Reply = Payment;
+
+    const ENCODING: Encoding = Encoding::Positions;
 
     fn apply(&mut self, _: Self::Command) -> Payment {
         Payment::Deposit
@@ -90,9 +92,9 @@ fn a_deposit_is_not_returned_as_a_withdrawal() {
 fn a_change_of_another_version_stops_the_node_with_advice() {
     let mut cluster = start();
 
-    // `write` sends a change of `Bank`, which is no `Payment`.
-    assert_eq!(cluster.write(1, 1, 50), Err(Error::Unknown));
-    assert_eq!(cluster.write(1, 1, 50), Err(Error::Stopped));
+    let no_payment = || Command::write::<ByPosition<u64>>(1, 50);
+    assert_eq!(cluster.call(1, no_payment()), Err(Error::Unknown));
+    assert_eq!(cluster.call(1, no_payment()), Err(Error::Stopped));
     let why = &cluster.broken[0];
     assert!(why.contains("a change in the log") && why.contains("Restart"), "{why}");
 }

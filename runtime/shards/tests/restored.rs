@@ -11,7 +11,8 @@ use crate::lab::Cluster;
 fn a_node_with_another_history_stops_and_says_to_keep_its_directory() {
     let mut cluster = Cluster::new(3, Layout::Hash(1));
     let copies = [1, 2].map(|id| (id, cluster.lab.disk(NodeId(id)).unwrap().clone()));
-    for _ in 0..3 {
+    // The other history must be shorter, or a snapshot of it would simply replace this one.
+    for _ in 0..10 {
         cluster.write(3, 7, 10).unwrap();
     }
 

@@ -12,6 +12,7 @@ mod tests {
     pub(crate) mod bank;
     pub(crate) mod cluster;
     pub(crate) mod damaged;
+    pub(crate) mod encoding;
     pub(crate) mod founding;
     pub(crate) mod lab;
     pub(crate) mod nodes;

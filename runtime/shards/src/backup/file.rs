@@ -1,4 +1,4 @@
-//! The format of a backup: [`MAGIC`], then frames of `quorate-wire`. A [`Head`] is followed by the shards in
+//! The format of a backup: [`MAGIC`] or [`MAGIC_WITH_NAMES`], then frames of `quorate-wire`. A [`Head`] is followed by the shards in
 //! key order, each as [`Item::Data`] frames and an [`Item::End`].
 
 use std::{
@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
 use super::BackupError;
 use crate::{
-    Layout, Part,
+    Encoding, Layout, Part,
     directory::HASHING,
     request::BYTES_MAX,
     settings::PARTS_MAX,
@@ -22,6 +22,8 @@ use crate::{
 
 /// The first bytes of a backup. A later format gets another number.
 const MAGIC: &[u8] = b"quorate shards backup 1\n";
+/// The same format, from a cluster that stores names.
+const MAGIC_WITH_NAMES: &[u8] = b"quorate shards backup 2\n";
 const FRAME_BYTES_MAX: u32 = 2 << 20;
 /// How many bytes are read from the input at a time.
 const READ_BYTES: u64 = 64 << 10;
@@ -59,8 +61,9 @@ pub(super) struct Writer<W> {
 }
 
 impl<W: Write> Writer<W> {
-    pub(super) fn new(mut to: W, head: &Head) -> Result<Self, BackupError> {
-        to.write_all(MAGIC).map_err(BackupError::Output)?;
+    pub(super) fn new(mut to: W, encoding: Encoding, head: &Head) -> Result<Self, BackupError> {
+        let magic = if encoding == Encoding::Names { MAGIC_WITH_NAMES } else { MAGIC };
+        to.write_all(magic).map_err(BackupError::Output)?;
         let mut writer = Self { to, digest: 0 };
         writer.frame(head)?;
         Ok(writer)
@@ -101,6 +104,7 @@ impl<W: Write> Writer<W> {
 pub struct Backup<R> {
     frames: Frames<R>,
     head: Head,
+    encoding: Encoding,
     /// How many shards have been read. `None` after an error.
     shards_read: Option<u32>,
     /// The end of the previous range.
@@ -127,13 +131,14 @@ impl<R: Read> Backup<R> {
     pub fn read_from(mut from: R) -> Result<Self, BackupError> {
         let mut magic = Vec::new();
         from.by_ref().take(MAGIC.len() as u64).read_to_end(&mut magic).map_err(BackupError::Io)?;
-        if magic != MAGIC {
-            return Err(if MAGIC.starts_with(&magic) {
-                BackupError::Damaged
-            } else {
-                BackupError::NotABackup
-            });
-        }
+        let encoding = match &magic[..] {
+            MAGIC => Encoding::Positions,
+            MAGIC_WITH_NAMES => Encoding::Names,
+            start if MAGIC.starts_with(start) || MAGIC_WITH_NAMES.starts_with(start) => {
+                return Err(BackupError::Damaged);
+            }
+            _ => return Err(BackupError::NotABackup),
+        };
 
         let mut frames = Frames { from, buffer: BytesMut::new(), digest: 0 };
         let head: Head = frames.next()?;
@@ -141,7 +146,7 @@ impl<R: Read> Backup<R> {
         if !is_layout_valid || !(1..=PARTS_MAX).contains(&head.parts) {
             return Err(BackupError::Damaged);
         }
-        Ok(Self { frames, head, shards_read: Some(0), previous_end: Bytes::new() })
+        Ok(Self { frames, head, encoding, shards_read: Some(0), previous_end: Bytes::new() })
     }
 
     /// The name of the cluster that the backup was taken from.
@@ -152,6 +157,19 @@ impl<R: Read> Backup<R> {
     /// How the keys are partitioned.
     pub const fn layout(&self) -> Layout {
         self.head.layout
+    }
+
+    /// The encoding of a cluster that starts from this backup, unless its type asks for positions.
+    pub const fn encoding(&self) -> Encoding {
+        self.encoding
+    }
+
+    /// Converts the backup of a cluster that stores positions, so that a cluster that is restored from it stores
+    /// [names](Encoding::Names). Call this on every initial member, and restore the result **with the types that wrote the
+    /// backup**. The restore converts one shard at a time, and fails if names cannot store one.
+    #[must_use]
+    pub fn converted(self) -> Self {
+        Self { encoding: Encoding::Names, ..self }
     }
 
     /// Reads and verifies the next shard. Returns `None` after the last one. Ranges come in key order.
@@ -248,6 +266,9 @@ impl<R: Read> Frames<R> {
 
 impl<R> fmt::Debug for Backup<R> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Backup").field("head", &self.head).finish_non_exhaustive()
+        f.debug_struct("Backup")
+            .field("head", &self.head)
+            .field("encoding", &self.encoding)
+            .finish_non_exhaustive()
     }
 }

@@ -64,6 +64,7 @@ pub(crate) async fn cancellable_backup<F: Future<Output = CommandResults>>(
 ) -> Result<(), BackupError> {
     let unavailable = || BackupError::Node { part: FIRST_SHARD, source: Error::Unavailable };
     let layout = status.layout.ok_or_else(unavailable)?;
+    let encoding = status.encoding.ok_or_else(unavailable)?;
 
     // Nothing is paused unless every shard is available.
     let known_shards = status.parts.iter().filter(|shard| layout != Layout::Ranges || shard.first.is_some());
@@ -80,7 +81,7 @@ pub(crate) async fn cancellable_backup<F: Future<Output = CommandResults>>(
         execute(holders.commands(Action::Resume)).await;
 
         let parts = captured.len().try_into().unwrap_or(u32::MAX);
-        let writer = Writer::new(to, &Head { cluster: cluster.to_owned(), id, layout, parts })?;
+        let writer = Writer::new(to, encoding, &Head { cluster: cluster.to_owned(), id, layout, parts })?;
         write_shards(&mut execute, session, &captured, writer).await
     };
     let result = capture_and_write.await;
@@ -214,7 +215,7 @@ fn batches(
     batches
 }
 
-fn decode_reply<T: serde::de::DeserializeOwned>(
+fn decode_reply<T: serde::Serialize + serde::de::DeserializeOwned>(
     outcome: Option<Result<Vec<Reply>, Error>>,
 ) -> Result<T, Error> {
     let replies = outcome.unwrap_or(Err(Error::Stopped))?;

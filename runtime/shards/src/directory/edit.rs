@@ -7,7 +7,7 @@ use std::{
 
 use bytes::Bytes;
 use quorate_machine::NodeId;
-use quorate_replica::{SnapshotReader, SnapshotWriter, StateMachine, Unreadable};
+use quorate_replica::{Encoding, SnapshotReader, SnapshotWriter, StateMachine, Unreadable};
 use serde::{Deserialize, Serialize};
 
 use super::{NodeRecord, Placement, ShardMap, Stage, Table};
@@ -25,8 +25,8 @@ pub(crate) enum Edit {
     Remove(NodeId),
     /// From an operator: requests a split at this key.
     Split(Bytes),
-    /// From the directory's leader: bootstraps the cluster. `parts` has the nodes of each shard.
-    Found { layout: Layout, copies: u32, nodes: BTreeMap<NodeId, String>, parts: Vec<Vec<NodeId>> },
+    /// From the directory's leader: bootstraps a cluster that stores positions.
+    Found(Bootstrap),
     /// From the directory's leader: the node has become a voter of the directory.
     Joined(NodeId),
     /// From the directory's leader: the node is no longer a voter of the directory.
@@ -39,6 +39,17 @@ pub(crate) enum Edit {
     Moved { part: GroupId, generation: u32 },
     /// From a new shard's leader: it has loaded its keys, so its split is complete.
     Loaded(GroupId),
+    /// From the directory's leader: bootstraps a cluster that stores names.
+    FoundWithNames(Bootstrap),
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Bootstrap {
+    pub(super) layout: Layout,
+    pub(super) copies: u32,
+    pub(super) nodes: BTreeMap<NodeId, String>,
+    /// The nodes of each shard.
+    pub(super) parts: Vec<Vec<NodeId>>,
 }
 
 /// The table as a shard with a single key. The reply to an edit is the new version.
@@ -49,6 +60,8 @@ impl StateMachine for Directory {
     type Command = (Vec<u8>, Edit);
     type Reply = u64;
 
+    const ENCODING: Encoding = Encoding::Positions;
+
     fn apply(&mut self, (_, edit): Self::Command) -> u64 {
         if self.0.is_new(&edit) {
             Arc::make_mut(&mut self.0).edit(edit);
@@ -56,12 +69,21 @@ impl StateMachine for Directory {
         self.0.version
     }
 
+    /// In a cluster that stores names, an empty value precedes the table. A node of 0.1.13 cannot read that.
     fn snapshot(&mut self, to: &mut SnapshotWriter) {
+        if self.0.has_names {
+            to.write(&());
+        }
         to.write(&self.0);
     }
 
     fn restore(&mut self, from: &mut SnapshotReader<'_>) -> Result<(), Unreadable> {
-        from.read_into(&mut self.0)
+        let has_names = from.clone().read::<()>().is_ok();
+        if has_names {
+            from.read::<()>()?;
+        }
+        self.0 = Arc::new(Table { has_names, ..from.read()? });
+        Ok(())
     }
 }
 
@@ -80,7 +102,8 @@ impl Part for Directory {
             Edit::Add(node, address) => self.0.may_add(*node, address),
             Edit::Remove(node) => self.0.may_remove(*node),
             Edit::Split(at) => self.0.may_split(at),
-            Edit::Found { .. }
+            Edit::Found(_)
+            | Edit::FoundWithNames(_)
             | Edit::Joined(_)
             | Edit::Left(_)
             | Edit::Silent(_)
@@ -137,7 +160,7 @@ impl Table {
             Edit::Remove(node) => !self.is_leaving(*node),
             Edit::Left(node) => self.stage_of(*node) == Some(Stage::Drained),
             Edit::Split(at) => self.is_new_split(at),
-            Edit::Found { .. } => self.layout.is_none(),
+            Edit::Found(_) | Edit::FoundWithNames(_) => self.layout.is_none(),
             Edit::Joined(node) => self.stage_of(*node) == Some(Stage::Joining),
             Edit::Plan { version, .. } => *version == self.version,
             Edit::Moved { part, generation } => self
@@ -174,7 +197,11 @@ impl Table {
             Edit::Split(at) => {
                 self.splits.insert(at);
             }
-            Edit::Found { layout, copies, nodes, parts } => self.bootstrap(layout, copies, nodes, parts),
+            Edit::Found(bootstrap) => self.bootstrap(bootstrap),
+            Edit::FoundWithNames(bootstrap) => {
+                self.has_names = true;
+                self.bootstrap(bootstrap);
+            }
             Edit::Plan { moves_max, moves, .. } => {
                 self.planned = moves.into_iter().collect();
                 self.moves_max = moves_max;
@@ -193,20 +220,14 @@ impl Table {
         self.mark_drained();
     }
 
-    fn bootstrap(
-        &mut self,
-        layout: Layout,
-        copies: u32,
-        nodes: BTreeMap<NodeId, String>,
-        shards: Vec<Vec<NodeId>>,
-    ) {
+    fn bootstrap(&mut self, Bootstrap { layout, copies, nodes, parts }: Bootstrap) {
         self.layout = Some(layout);
         self.copies = copies;
 
         let active = |(id, address)| (id, NodeRecord { address, stage: Stage::Active });
         self.nodes = nodes.into_iter().map(active).collect();
 
-        let placements = shards.into_iter().map(|nodes| Placement::new(nodes, None));
+        let placements = parts.into_iter().map(|nodes| Placement::new(nodes, None));
         self.parts = (FIRST_SHARD..).zip(placements).collect();
         if layout == Layout::Ranges {
             Arc::make_mut(&mut self.ranges).insert(Bytes::new(), FIRST_SHARD);

@@ -5,18 +5,26 @@ use std::collections::BTreeMap;
 
 use quorate_hashring::{Node, Nodes, Place as _, SlotSpec, Slots};
 use quorate_machine::NodeId;
+use quorate_replica::Encoding;
 
-use super::{Edit, Stage, Table};
+use super::{Edit, Stage, Table, edit::Bootstrap};
 use crate::Settings;
 
 impl Table {
-    /// The edit that bootstraps the cluster with these `nodes`, or plans the fewest moves that balance it.
+    /// The edit that bootstraps the cluster with these `nodes` and this `encoding`, or plans the fewest moves that balance it.
     /// `None` if neither is needed.
-    pub(crate) fn plan(&self, settings: &Settings, nodes: &BTreeMap<NodeId, String>) -> Option<Edit> {
+    pub(crate) fn plan(
+        &self,
+        settings: &Settings,
+        nodes: &BTreeMap<NodeId, String>,
+        encoding: Encoding,
+    ) -> Option<Edit> {
         let Settings { layout, copies, moves_max, .. } = *settings;
         if self.layout.is_none() {
             let slots = balanced_slots(layout.first_parts(), copies, nodes.keys().copied())?;
-            return Some(Edit::Found { layout, copies, nodes: nodes.clone(), parts: placements(&slots) });
+            let bootstrap = Bootstrap { layout, copies, nodes: nodes.clone(), parts: placements(&slots) };
+            let edit = if encoding == Encoding::Names { Edit::FoundWithNames } else { Edit::Found };
+            return Some(edit(bootstrap));
         }
         if !self.needs_plan {
             return None;

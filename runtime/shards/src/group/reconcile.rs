@@ -6,8 +6,8 @@ use std::mem;
 
 use bytes::Bytes;
 use quorate_machine::{NodeId, Tag, Time};
-use quorate_raft::{Change, Command as RaftCommand, Index};
-use quorate_replica::Unreadable;
+use quorate_raft::{Change, Command as RaftCommand, Index, identity::ClusterId};
+use quorate_replica::{Encoding, Unreadable};
 
 use super::{Event, Group, Out};
 use crate::{
@@ -110,9 +110,15 @@ impl Group {
     fn reconcile_plan(&self, table: &Table) -> Option<Action> {
         let config = &self.view.config;
         let with_address = |node: &NodeId| (*node, config.nodes.get(node).cloned().unwrap_or_default());
+        // A cluster without an id was begun by 0.1.13, whose nodes read only positions.
+        let is_old = self.raft.identity().cluster == ClusterId::ZERO;
+        let encoding = if is_old { Encoding::Positions } else { config.encoding };
+
         let edit = table
             .note_unreachable(|node| !self.view.reaches(*node))
-            .or_else(|| table.plan(&config.settings, &self.founders.iter().map(with_address).collect()))
+            .or_else(|| {
+                table.plan(&config.settings, &self.founders.iter().map(with_address).collect(), encoding)
+            })
             .or_else(|| table.revert_blocking_moves(|node| self.view.is_healthy(node)))?;
         Some(Action::Propose(Entry::Edit(encode(&edit))))
     }

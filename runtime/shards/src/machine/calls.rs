@@ -13,6 +13,7 @@ use quorate_machine::{NodeId, OutboxOf, Rng, Tag, Time, pacer::Sent};
 use super::{
     Event, Node, Reply,
     command::Call,
+    encoded::Form,
     retransmit::{Flows, InFlight, Kind},
     retry_queue::RetryQueue,
     timers::Timers,
@@ -63,6 +64,7 @@ struct Load {
 struct PendingCall {
     tag: Tag,
     call: Call,
+    form: Form,
     attempts: u32,
     /// The attempt that awaits a response. `None` before the first attempt, and after a request to retry.
     in_flight: Option<InFlight>,
@@ -72,6 +74,7 @@ struct PendingCall {
     needs_stale_lock: bool,
     /// Whether the call needed a stale lock or an unavailable shard when it was last due.
     is_stalled: bool,
+    /// The size of the call as it was submitted.
     bytes: usize,
     due_at: Time,
     expires_at: Time,
@@ -113,8 +116,8 @@ impl Calls {
         Some(CallId { node: self.node, start: self.start?, number })
     }
 
-    pub(super) fn begin(&mut self, now: Time, tag: Tag, call: Call, timeout: Duration) {
-        let pending = PendingCall::new(now, tag, call, timeout);
+    pub(super) fn begin(&mut self, now: Time, tag: Tag, call: Call, form: Form, timeout: Duration) {
+        let pending = PendingCall::new(now, tag, call, form, timeout);
         self.pending.add(pending.bytes);
         self.waiting.insert(self.next_number, pending);
         self.timers.add_new(now, self.next_number);
@@ -138,6 +141,11 @@ impl Calls {
             let waiting = self.waiting.get_mut(number)?;
             if waiting.expires_at <= now {
                 self.remove(now, number)?.give_up(Error::Unavailable, out);
+                continue;
+            }
+
+            if let Err(error) = waiting.adapt_encoding(view) {
+                self.remove(now, number)?.give_up(error, out);
                 continue;
             }
 
@@ -216,7 +224,7 @@ impl Calls {
                 let Some(result) = waiting.complete(index, outcome) else { return };
                 if let Some(in_flight) = waiting.in_flight {
                     let replies = result.as_deref().unwrap_or_default();
-                    let reply_bytes = replies.iter().map(|reply| reply.0.len()).sum();
+                    let reply_bytes = replies.iter().map(|reply| reply.bytes.len()).sum();
                     self.flows.on_response(now, in_flight, reply_bytes, view);
                 }
 
@@ -347,7 +355,7 @@ fn needs_unavailable_shard(group: GroupId, request: &Request, view: &View) -> bo
 }
 
 impl PendingCall {
-    fn new(now: Time, tag: Tag, call: Call, timeout: Duration) -> Self {
+    fn new(now: Time, tag: Tag, call: Call, form: Form, timeout: Duration) -> Self {
         let outcomes = match &call {
             Call::Write(changes) if changes.len() > 1 => vec![None; changes.len()],
             Call::Write(_) | Call::Read { .. } | Call::Edit(_) | Call::Refresh | Call::Export(..) => {
@@ -364,6 +372,7 @@ impl PendingCall {
         Self {
             tag,
             call,
+            form,
             attempts: 0,
             in_flight: None,
             is_rejected: false,
@@ -374,6 +383,12 @@ impl PendingCall {
             expires_at: now + timeout,
             outcomes,
         }
+    }
+
+    /// No request is sent before this node has a table, so each has the cluster's encoding.
+    fn adapt_encoding(&mut self, view: &View) -> Result<(), Error> {
+        let Some(encoding) = view.table.encoding() else { return Ok(()) };
+        self.form.adapt(&mut self.call, encoding, &view.config)
     }
 
     /// The pause grows by a heartbeat with each attempt, up to half an election timeout.
@@ -472,13 +487,16 @@ impl PendingCall {
         if self.is_for_directory() || matches!(outcome, Err(Error::Rejected { .. })) {
             return Some(outcome.map(|_| Vec::new()));
         }
+
+        let encoding = self.form.encoding;
+        let reply = |bytes| Reply { bytes, encoding };
         if self.outcomes.is_empty() {
-            return (index == 0).then(|| outcome.map(|reply| vec![Reply(reply)]));
+            return (index == 0).then(|| outcome.map(|bytes| vec![reply(bytes)]));
         }
 
         *self.outcomes.get_mut(index)? = Some(outcome);
         let is_complete = self.outcomes.iter().all(Option::is_some);
-        is_complete.then(|| self.outcomes.drain(..).flatten().map(|outcome| outcome.map(Reply)).collect())
+        is_complete.then(|| self.outcomes.drain(..).flatten().map(|outcome| outcome.map(reply)).collect())
     }
 
     /// Fails the call. A write that was sent may still be applied.

@@ -2,10 +2,13 @@ use std::collections::BTreeMap;
 
 use quorate_machine::NodeId;
 use quorate_raft::Voters;
+use quorate_replica::{Encoding, Unreadable};
 
+use super::{command::Call, encoded};
 use crate::{
     Part, Settings,
     id::Member,
+    read_back::check_initial_state,
     request::BYTES_MAX,
     settings::NODES_MAX,
     state::{self, State},
@@ -25,8 +28,13 @@ pub struct Config {
     pub nodes: BTreeMap<NodeId, String>,
     /// The layout of the cluster, timeouts and limits.
     pub settings: Settings,
-    /// Creates the empty state of a shard.
-    pub(crate) empty: fn() -> Box<dyn State>,
+    /// The encoding that the shards' type asks for.
+    pub(crate) encoding: Encoding,
+    /// Creates the empty state of a shard, in a cluster with this encoding.
+    pub(crate) empty: fn(Encoding) -> Box<dyn State>,
+    check_initial_state: fn() -> Result<(), Unreadable>,
+    /// Converts a call from the first encoding to the second.
+    pub(super) convert: fn(&Call, Encoding, Encoding) -> Result<Call, Unreadable>,
 }
 
 /// Why a node cannot be recovered.
@@ -52,7 +60,15 @@ impl Config {
     /// without addresses.
     pub fn new<S: Part>(id: NodeId, nodes: impl IntoIterator<Item = NodeId>) -> Self {
         let nodes = nodes.into_iter().map(|node| (node, String::new())).collect();
-        Self { id, nodes, settings: Settings::default(), empty: state::empty::<S> }
+        Self {
+            id,
+            nodes,
+            settings: Settings::default(),
+            encoding: S::ENCODING,
+            empty: state::empty::<S>,
+            check_initial_state: check_initial_state::<S>,
+            convert: encoded::convert::<S>,
+        }
     }
 
     pub(crate) fn validate(&self) -> Result<(), RecoverError> {
@@ -63,8 +79,7 @@ impl Config {
             return Err(RecoverError::Config("the highest id of a node is 4294967295"));
         }
 
-        let mut empty_state = (self.empty)();
-        empty_state.snapshot().map_err(|why| RecoverError::State(why.to_string()))?;
+        (self.check_initial_state)().map_err(|why| RecoverError::State(why.to_string()))?;
 
         match self.settings.violated_rule() {
             Some(rule) => Err(RecoverError::Config(rule)),

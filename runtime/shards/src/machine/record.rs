@@ -33,12 +33,15 @@ pub(super) enum Stored {
     Restored,
     /// They replace the empty replica of the directory, whose identity stays.
     Founded,
+    /// The cluster stores the user's values with names. This precedes the node's first replica of a shard.
+    Names,
 }
 
 /// The state from which a node recovers: the result of folding all its records.
 #[derive(Clone, Debug, Default, PartialEq, Hash)]
 pub struct Image {
     pub(super) starts: u64,
+    pub(super) has_names: bool,
     pub(super) replicas: BTreeMap<GroupId, Replica>,
     /// The replicas from a backup, until their new cluster exists.
     pub(super) restored: BTreeMap<GroupId, Replica>,
@@ -69,6 +72,7 @@ impl Image {
                 self.replicas.remove(&group);
                 self.deleted.insert(group, generation);
             }
+            Stored::Names => self.has_names = true,
             Stored::Restored => self.restored = mem::take(&mut self.replicas),
             Stored::Founded => {
                 let empty = self.replicas.remove(&DIRECTORY).ok_or(RecoverError::NoPart(DIRECTORY))?;

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use quorate_machine::{Durable as _, NodeId, OutboxOf, Seed};
 use quorate_raft::{Builder, identity::ClusterId};
+use quorate_replica::Encoding;
 
 use super::{
     Node, Record, RecoverError,
@@ -25,6 +26,11 @@ impl Node {
         }
 
         let table = Arc::clone(table);
+        if table.encoding() == Some(Encoding::Names) && self.encoding != Encoding::Names {
+            self.encoding = Encoding::Names;
+            out.note(Record(Stored::Names));
+        }
+
         let old = Arc::clone(&self.view.table);
         self.update_view(Arc::clone(&table), self.view.health.clone(), out);
         for (group, placement) in table.parts.changed_since(&old.parts) {
@@ -98,7 +104,8 @@ impl Node {
         if self.expects_checkpoints {
             raft.expect_checkpoints();
         }
-        self.groups.insert(group, Group::new(group, founders, raft, Arc::clone(&self.view), now));
+        self.groups
+            .insert(group, Group::new(group, founders, raft, self.encoding, Arc::clone(&self.view), now));
         Ok(())
     }
 

@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, io::Read, sync::Arc};
 
 use bytes::Bytes;
 use quorate_raft::{Index, LogId, Term};
-use quorate_replica::{StateMachine, Unreadable, snapshot_records};
+use quorate_replica::{Encoding, StateMachine, Unreadable, snapshot_records};
 
 use super::{
     Config, Image, Record, RecoverError,
@@ -16,7 +16,7 @@ use crate::{
     directory::{Directory, Table},
     id::{DIRECTORY, FIRST_SHARD, GroupId},
     replicated_state::ReplicatedState,
-    state::{State, encode},
+    state::{State, boxed, encode},
 };
 
 /// The entry that the snapshots stand for.
@@ -25,7 +25,7 @@ const SNAPSHOT_ENTRY: LogId = LogId { term: Term(1), index: Index(1) };
 /// Restores a backup for your own driver, as [`Shards::start_from`](crate::Shards::start_from) does.
 ///
 /// Passes the first records of an initial member of a new cluster to `write`. Start the node only if this
-/// succeeds and all of them are durable. Returns a fingerprint of the backup and the placement of its shards.
+/// succeeds and all of them are durable. Returns a fingerprint of the backup, its encoding and the placement of its shards.
 /// Nodes with different fingerprints, and the nodes of the old cluster, must never exchange messages. The new
 /// cluster starts once all its initial members run, and needs no [command](super::Command::new_cluster).
 ///
@@ -45,7 +45,12 @@ pub fn restore<S: Part>(
     }
 
     let parts = backup.unread_parts().ok_or(BackupError::PartlyRead)?;
-    let mut table = initial_table(backup.layout(), parts, config);
+    let encoding = if S::ENCODING == Encoding::Positions { S::ENCODING } else { backup.encoding() };
+    if encoding == Encoding::Names {
+        write(Record(Stored::Names)).map_err(BackupError::Write)?;
+    }
+
+    let mut table = initial_table(backup.layout(), parts, encoding, config);
     let mut write_group = |group, founders, state: Box<dyn State>, end| {
         let records = initial_records(group, founders, state, end, config);
         for record in records.map_err(BackupError::state::<S>(group))? {
@@ -62,23 +67,27 @@ pub fn restore<S: Part>(
 
         let Some(placement) = table.parts.get(&id) else { continue };
         if placement.replica_on(config.id).is_some() {
-            write_group(id, placement.founders.clone(), Box::new(state), end)?;
+            write_group(id, placement.founders.clone(), boxed(state, encoding), end)?;
         }
     }
 
-    let fingerprint = encode(&(backup.digest(), &table)).to_vec();
+    let mut fingerprint = encode(&(backup.digest(), &table)).to_vec();
+    if encoding == Encoding::Names {
+        fingerprint.extend_from_slice(b"names");
+    }
+
     let all_nodes = config.nodes.keys().copied().collect();
-    write_group(DIRECTORY, all_nodes, Box::new(Directory(Arc::new(table))), None)?;
+    write_group(DIRECTORY, all_nodes, boxed(Directory(Arc::new(table)), Encoding::Positions), None)?;
     write(Record(Stored::Restored)).map_err(BackupError::Write)?;
     Ok(fingerprint)
 }
 
 /// The directory of a new cluster with this many shards. The caller must add all ranges but the first.
-fn initial_table(layout: Layout, parts: u32, config: &Config) -> Table {
+fn initial_table(layout: Layout, parts: u32, encoding: Encoding, config: &Config) -> Table {
     // Only a hash layout bootstraps more than one shard. The real layout replaces it below.
     let settings = Settings { layout: Layout::Hash(parts), ..config.settings.clone() };
     let mut directory = Directory::default();
-    if let Some(bootstrap) = directory.0.plan(&settings, &config.nodes) {
+    if let Some(bootstrap) = directory.0.plan(&settings, &config.nodes, encoding) {
         StateMachine::apply(&mut directory, (Vec::new(), bootstrap));
     }
 

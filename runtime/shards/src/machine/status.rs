@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use quorate_machine::NodeId;
 
 use super::Node;
-use crate::{Key, Layout, Part, Pending, group::Group};
+use crate::{Encoding, Key, Layout, Part, Pending, group::Group};
 
 /// One node's view of its cluster. It may be stale.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -13,6 +13,8 @@ use crate::{Key, Layout, Part, Pending, group::Group};
 pub struct Status {
     /// How the cluster partitions its keys. `None` until this node has received the directory.
     pub layout: Option<Layout>,
+    /// How the cluster stores changes, replies and snapshots. `None` until this node has received the directory.
+    pub encoding: Option<Encoding>,
     /// All nodes, including those that are being added or removed.
     pub nodes: Vec<u64>,
     /// The nodes that this node cannot reach.
@@ -81,6 +83,7 @@ impl Node {
 
         Status {
             layout: table.layout,
+            encoding: table.encoding(),
             nodes: table.nodes.keys().map(|node| node.0).collect(),
             unreachable: unreachable.map(|node| node.0).collect(),
             parts: shards.collect(),
@@ -132,6 +135,12 @@ impl Node {
         } else {
             self.view.table.nodes.keys().copied().collect()
         }
+    }
+
+    /// Whether the shards' type asks for names, but the cluster stores positions.
+    pub(crate) fn needs_conversion(&self) -> bool {
+        self.view.config.encoding == Encoding::Names
+            && self.view.table.encoding() == Some(Encoding::Positions)
     }
 
     pub(crate) fn is_settled(&self) -> bool {

@@ -42,6 +42,10 @@ struct Stored<O> {
 }
 
 impl Sessions {
+    pub(super) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
     /// Whether the call is older than all that its node may still retry, so that its outcomes are not kept.
     pub(super) fn is_forgotten(&self, call: CallId) -> bool {
         self.0.get(&call.node).is_some_and(|session| session.is_forgotten(call))

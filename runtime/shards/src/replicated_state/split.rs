@@ -92,6 +92,10 @@ impl Range {
         self.end.as_ref()
     }
 
+    pub(super) const fn is_loaded(&self) -> bool {
+        self.is_loaded
+    }
+
     /// Sets the range of a shard that starts from a backup.
     pub(crate) fn restore_up_to(&mut self, end: Option<Bytes>) {
         self.end = end;
@@ -191,7 +195,7 @@ mod tests {
 
     use super::*;
     use crate::{
-        Part, SnapshotReader, SnapshotWriter, StateMachine,
+        Encoding, Part, SnapshotReader, SnapshotWriter, StateMachine,
         id::CallId,
         replicated_state::Entry,
         request::{Change, Share},
@@ -233,7 +237,7 @@ mod tests {
         let txn = Txn { node: NodeId(1), number: 1 };
         let call = CallId { node: NodeId(1), start: 1, number: 0 };
         let changes = vec![Change { index: 0, key: b"b".to_vec().into(), encoded: Bytes::new().into() }];
-        let mut replicated = ReplicatedState::new(empty::<Stateless>());
+        let mut replicated = ReplicatedState::new(empty::<Stateless>(Encoding::Positions));
         for (entry, outgoing) in [
             (Entry::Lock(txn, Share { call, oldest: 0, attempt: 0, changes }), 0),
             (Entry::Cut(2, "a".into()), 0),

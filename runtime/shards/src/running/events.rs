@@ -22,6 +22,7 @@ pub(super) struct Events {
     /// What the node waited for at the previous comparison, and when to log that again.
     waiting: Option<String>,
     next_reminder_at: Time,
+    has_warned_of_positions: bool,
 }
 
 impl Events {
@@ -31,6 +32,14 @@ impl Events {
         }
 
         self.next_comparison_at = now + COMPARE_EVERY;
+        if !self.has_warned_of_positions && node.needs_conversion() {
+            self.has_warned_of_positions = true;
+            warn!(
+                node = id,
+                "this cluster stores values by position, as quorate 0.1 did: convert it before you change a stored type"
+            );
+        }
+
         let mut status = node.status();
         let Some(before) = self.before.take() else {
             status.unreachable.clear(); // no heartbeat can have arrived yet

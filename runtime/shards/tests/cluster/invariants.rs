@@ -46,7 +46,7 @@ fn replicas_agree() -> BoxedInvariant {
         }
         let Some(process) = view.node(step.node).and_then(|node| node.machine()) else { return Ok(()) };
         for part in process.status.parts.iter().filter(|part| !process.previous_status.parts.contains(part)) {
-            let Some(Lists { values, .. }) = process.node.state(part.id) else { continue };
+            let Some(Lists { values, .. }) = Lists::on(&process.node, part.id) else { continue };
             let state = (values.clone(), part.has_locks);
             let first = first_states.entry((part.id, part.applied)).or_insert_with(|| state.clone());
             if *first != state {
@@ -218,6 +218,6 @@ fn quiescent_shard<'a>(part: &PartStatus, members: &[(u64, &'a Node)]) -> Result
     }
 
     let (_, leader) = members.iter().find(|(id, _)| first.leader == Some(*id)).ok_or_else(not_at_rest)?;
-    let lists = leader.state::<Lists>(part.id).ok_or_else(not_at_rest)?;
+    let lists = Lists::on(leader, part.id).ok_or_else(not_at_rest)?;
     Ok(&lists.values)
 }

@@ -290,7 +290,7 @@ fn splits_complete() -> Box<dyn Invariant<Cluster>> {
 /// A quiescent node stores at most twice the data of its replicas, and a little for each.
 pub(super) fn stored_bytes_are_bounded(view: &View<'_, Cluster>) -> Result<(), String> {
     for (id, process) in view.nodes().iter().filter_map(|node| Some((node.id(), node.machine()?))) {
-        let states = process.status.parts.iter().filter_map(|shard| process.node.state::<Lists>(shard.id));
+        let states = process.status.parts.iter().filter_map(|shard| Lists::on(&process.node, shard.id));
         let bound = |state: &Lists| 2 * state.bytes() + REPLICA_OVERHEAD_BYTES;
         let bound = states.map(bound).sum::<usize>() + REPLICA_OVERHEAD_BYTES;
         let mut stored = 0;

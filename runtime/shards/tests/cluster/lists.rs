@@ -4,7 +4,9 @@
 use std::{cell::Cell, collections::BTreeMap};
 
 use bytes::Bytes;
-use quorate_shards::{Part, SnapshotReader, SnapshotWriter, StateMachine, Unreadable};
+use quorate_shards::{
+    Encoding, Part, SnapshotReader, SnapshotWriter, StateMachine, Unreadable, machine::Node,
+};
 use serde::{Deserialize, Serialize};
 
 pub(crate) type Values = BTreeMap<u64, Vec<u16>>;
@@ -29,7 +31,16 @@ pub(crate) enum Change {
     Fill(usize),
 }
 
+/// The same state machine in a program that asks for positions.
+#[derive(Clone, Default)]
+pub(crate) struct ListsByPosition(Lists);
+
 impl Lists {
+    /// A node's replica of a shard, whichever type it has.
+    pub(crate) fn on(node: &Node, shard: u32) -> Option<&Self> {
+        node.state(shard).or_else(|| node.state(shard).map(|ListsByPosition(lists)| lists))
+    }
+
     /// The size of the data.
     pub(crate) fn bytes(&self) -> usize {
         let values = self.values.values().map(|list| size_of_val(&list[..]));
@@ -59,7 +70,7 @@ impl StateMachine for Lists {
 
     fn snapshot(&mut self, to: &mut SnapshotWriter) {
         let mask = self.next_mask();
-        to.write(&(mask, masked(self.values.clone(), mask), &self.padding));
+        to.write(&(mask, masked(self.values.clone(), mask), self.padding.clone()));
     }
 
     fn restore(&mut self, from: &mut SnapshotReader<'_>) -> Result<(), Unreadable> {
@@ -92,6 +103,44 @@ impl Part for Lists {
         let values = self.values.split_off(at);
         let padding = self.padding.split_off(at);
         Some(Self { values, padding, mask: self.mask.clone() })
+    }
+}
+
+impl StateMachine for ListsByPosition {
+    type Command = (u64, Change);
+    type Reply = Vec<u16>;
+
+    const ENCODING: Encoding = Encoding::Positions;
+
+    fn apply(&mut self, command: (u64, Change)) -> Vec<u16> {
+        self.0.apply(command)
+    }
+
+    fn snapshot(&mut self, to: &mut SnapshotWriter) {
+        self.0.snapshot(to);
+    }
+
+    fn restore(&mut self, from: &mut SnapshotReader<'_>) -> Result<(), Unreadable> {
+        self.0.restore(from)
+    }
+}
+
+impl Part for ListsByPosition {
+    type Key = u64;
+    type Change = Change;
+    type Query = ();
+    type Answer = Vec<u16>;
+
+    fn read(&self, key: &u64, (): ()) -> Vec<u16> {
+        self.0.read(key, ())
+    }
+
+    fn check(&self, key: &u64, change: &Change) -> Result<(), String> {
+        self.0.check(key, change)
+    }
+
+    fn split_off(&mut self, at: &u64) -> Option<Self> {
+        self.0.split_off(at).map(Self)
     }
 }
 

@@ -1,6 +1,6 @@
 //! Coverage marks: what must happen in some of the runs.
 
-use quorate_shards::{Error, Layout, machine::Event};
+use quorate_shards::{Encoding, Error, Layout, machine::Event};
 use quorate_sim::{Effect, Marks, Step, StepKind, View};
 
 use super::{Cluster, process::Process};
@@ -14,6 +14,8 @@ macro_rules! marks {
 
 marks! {
     COMMITTED = "committed several keys",
+    NAMES = "locked keys in a cluster that stores names",
+    POSITIONS = "locked keys in a cluster that stores positions",
     REJECTED = "rejected a later key of a transaction",
     UNKNOWN = "gave up a write",
     BUSY = "rejected a call as busy",
@@ -65,6 +67,8 @@ pub(super) fn mark(view: &View<'_, Cluster>, step: &Step<'_, Cluster>, marks: &m
         let is_loading = has_ranges && new.first.is_none();
         let has_new_target = new.nodes.iter().any(|node| !old.nodes.contains(node));
         let is_leader_unreachable = old.leader.is_some_and(|leader| status.unreachable.contains(&leader));
+        hit_if(NAMES, has_new_locks && status.encoding == Some(Encoding::Names));
+        hit_if(POSITIONS, has_new_locks && status.encoding == Some(Encoding::Positions));
         hit_if(ELECTED_WITH_LOCKS, is_elected && new.has_locks);
         hit_if(ELECTED_IN_MOVE, is_elected && new.is_moving);
         hit_if(DEPOSED_IN_SPLIT, is_loading && old.leader.is_some() && new.leader.is_none());

@@ -13,7 +13,7 @@ use quorate_sim::{Bandwidth, Invariant, Marks, NodeId, NodeSet, Plan, Rng, Step,
 
 pub(crate) use self::plans::plan;
 use self::{
-    lists::Lists,
+    lists::{Lists, ListsByPosition},
     plans::{Parameters, Request},
     process::{Clients, Process, Setup},
 };
@@ -37,7 +37,15 @@ impl Subject for Cluster {
 
         // A joining node knows only one member.
         let first_known = if id.0 <= initial_members { 1 } else { initial_members };
-        let mut config = Config::new::<Lists>(id, (first_known..=initial_members).map(NodeId));
+        let known = (first_known..=initial_members).map(NodeId);
+
+        // In every third plan the programs disagree, and the first leader of the directory decides.
+        let asks_for_positions = [false, true, id.0 % 2 == 0][(plan.seed % 3) as usize];
+        let mut config = if asks_for_positions {
+            Config::new::<ListsByPosition>(id, known)
+        } else {
+            Config::new::<Lists>(id, known)
+        };
         config.settings = settings;
         let ignored_sender = (has_broken_link && id.0 == 1).then_some(NodeId(2));
         let misses_directory =

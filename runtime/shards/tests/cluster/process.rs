@@ -72,7 +72,7 @@ impl Process {
         self.previous_status = mem::replace(&mut self.status, self.node.status());
         for shard in &self.previous_status.parts {
             let had_replica = shard.applied.is_some();
-            if had_replica && self.node.state::<Lists>(shard.id).is_none() {
+            if had_replica && Lists::on(&self.node, shard.id).is_none() {
                 self.deleted.push(shard.id);
             }
         }
