@@ -6,13 +6,23 @@ use std::collections::HashMap;
 
 use quorate_machine::{Durable, Input, InputOf, Lab, Machine, NodeId, OutboxOf, Seed, Time};
 use quorate_quorum::Voters;
+use quorate_raft::{Entry, Image, Payload, Term};
 use quorate_replica::on_leader::{Command, Config, Event, OnLeader, RecordError};
 use serde::{Deserialize, Deserializer, Serialize, de::DeserializeOwned};
 
-use crate::lab::founded;
+use crate::lab::{founded, founded_image, image_without_id};
 
 const IDS: [NodeId; 3] = [NodeId(1), NodeId(2), NodeId(3)];
 const SECOND: Duration = Duration::from_secs(1);
+
+/// The disks of a cluster that 0.1.13 has created, which stores positions.
+fn by_position<M: Durable<Image = Image>>(ids: &[NodeId]) -> Lab<M> {
+    let mut lab = Lab::new();
+    for &id in ids {
+        lab.replace_disk(id, image_without_id());
+    }
+    lab
+}
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 enum Reason {
@@ -49,6 +59,8 @@ enum Record {
         #[serde(skip_deserializing)]
         text: String,
     },
+    #[expect(clippy::option_option, reason = "names cannot store `Some(None)`")]
+    Nested(Option<Option<u8>>),
 }
 
 /// Writes each command as a record, and emits an event when it is durable.
@@ -142,7 +154,10 @@ struct Outcome {
 
 /// Writes a record. Whatever its outcome, the cluster must keep working, before and after a restart.
 fn write_and_restart(record: Record, checkpoint: &Record) -> Outcome {
-    let mut lab = founded(WriterLab::new(), &IDS);
+    write_and_restart_in(by_position(&IDS), record, checkpoint)
+}
+
+fn write_and_restart_in(mut lab: WriterLab, record: Record, checkpoint: &Record) -> Outcome {
     let leader = start(&mut lab, checkpoint);
     let fate = write(&mut lab, leader, record);
     let error = lab.node(leader).unwrap().last_record_error();
@@ -195,6 +210,35 @@ fn unusual_records_that_can_be_read_back_are_written() {
     let Outcome { fate, error } = write_and_restart(Record::Ended { text: "done".into() }, &Record::Plain);
     assert_eq!(fate, Fate::Durable);
     assert_eq!(error, None);
+}
+
+#[test]
+pub(crate) fn a_new_cluster_stores_what_positions_cannot() {
+    let flat = Record::Flat { details: Details { amount: 1 } };
+    let table = Record::Table((0..50).map(|key| (key, Reason::Done)).collect());
+    for record in [flat, table, Record::Note { text: None }, Record::Ratio(f64::NAN)] {
+        let Outcome { fate, error } =
+            write_and_restart_in(founded(Lab::new(), &IDS), record.clone(), &record);
+        assert_eq!(fate, Fate::Durable, "{record:?}");
+        assert_eq!(error, None);
+    }
+}
+
+#[test]
+pub(crate) fn only_a_cluster_with_positions_stores_some_none() {
+    let nested = Record::Nested(Some(None));
+    assert_eq!(write_and_restart(nested.clone(), &nested).error, None);
+
+    let in_step = write_and_restart_in(founded(Lab::new(), &IDS), nested.clone(), &Record::Plain);
+    assert_eq!(in_step.fate, Fate::InstanceRestarted);
+    assert!(in_step.error.unwrap().to_string().contains("Some(None)"));
+
+    let in_checkpoint = write_and_restart_in(founded(Lab::new(), &IDS), Record::Plain, &nested);
+    assert!(
+        matches!(in_checkpoint.error, Some(RecordError::InCheckpoint { .. })),
+        "{:?}",
+        in_checkpoint.error
+    );
 }
 
 /// Writes each command as a record, and keeps them all.
@@ -266,7 +310,17 @@ fn keep_across_a_restart<R>(records: &[R], is_faulty: bool) -> Option<RecordErro
 where
     R: Clone + Debug + PartialEq + Serialize + DeserializeOwned,
 {
-    let mut lab = founded(Lab::new(), &IDS[..1]);
+    keep_across_a_restart_in(by_position(&IDS[..1]), records, is_faulty)
+}
+
+fn keep_across_a_restart_in<R>(
+    mut lab: Lab<OnLeader<List<R>>>,
+    records: &[R],
+    is_faulty: bool,
+) -> Option<RecordError>
+where
+    R: Clone + Debug + PartialEq + Serialize + DeserializeOwned,
+{
     start_list(&mut lab, is_faulty);
     for record in records {
         lab.submit(IDS[0], Command::Machine(record.clone()));
@@ -326,4 +380,78 @@ pub(crate) fn a_record_without_bytes_is_not_lost_in_a_snapshot() {
 pub(crate) fn a_checkpoint_that_cannot_be_replayed_does_not_replace_the_log() {
     let error = keep_across_a_restart(&[1_u8, 2], true);
     assert!(matches!(error, Some(RecordError::InCheckpoint { .. })), "{error:?}");
+}
+
+#[test]
+pub(crate) fn a_checkpoint_with_names_is_replayed_before_it_replaces_the_log() {
+    let new = || founded(Lab::new(), &IDS[..1]);
+    assert_eq!(keep_across_a_restart_in(new(), &[1_u8, 2], false), None);
+
+    let error = keep_across_a_restart_in(new(), &[1_u8, 2], true);
+    assert!(matches!(error, Some(RecordError::InCheckpoint { .. })), "{error:?}");
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+struct Order {
+    amount: u32,
+}
+
+/// The next version of [`Order`], with a new first field and another integer.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+struct LaterOrder {
+    locker: Option<u8>,
+    amount: i64,
+}
+
+/// Starts the only node from this disk, and writes these records.
+fn run_list<R>(disk: Image, records_max: u64, records: &[R]) -> Lab<OnLeader<List<R>>>
+where
+    R: Clone + Debug + PartialEq + Serialize + DeserializeOwned,
+{
+    let mut lab = Lab::new();
+    lab.replace_disk(IDS[0], disk);
+    let mut raft = quorate_raft::Config::new(IDS[0], Voters::majority([IDS[0]]).unwrap());
+    raft.batch_entries_max = 1;
+    lab.start(IDS[0], Config { raft, machine: false, tag_of: |()| None, records_max }).unwrap();
+    lab.run(5 * SECOND);
+
+    for record in records {
+        lab.submit(IDS[0], Command::Machine(record.clone()));
+    }
+    lab.run(SECOND);
+    lab
+}
+
+fn disk_of<M: Durable<Image = Image>>(lab: &Lab<M>) -> Image {
+    lab.disk(IDS[0]).unwrap().clone()
+}
+
+#[test]
+pub(crate) fn a_rollback_works_until_a_new_field_is_set() {
+    // The records are in a snapshot, or in the log.
+    for records_max in [1, 100] {
+        let first = run_list(founded_image(IDS[0], [IDS[0]]), records_max, &[Order { amount: 98 }]);
+        let upgraded = run_list(disk_of(&first), records_max, &[LaterOrder { locker: None, amount: 7 }]);
+        let rolled_back = run_list::<Order>(disk_of(&upgraded), records_max, &[]);
+        assert_eq!(*rolled_back.node(IDS[0]).unwrap().image(), [98, 7].map(|amount| Order { amount }));
+
+        let with_locker = LaterOrder { locker: Some(4), amount: 7 };
+        let upgraded = run_list(disk_of(&rolled_back), records_max, &[with_locker]);
+        let mut stopped = run_list::<Order>(disk_of(&upgraded), records_max, &[]);
+        assert!(stopped.take_events().contains(&(IDS[0], Event::Broken)));
+        let why = stopped.node(IDS[0]).unwrap().read_error().unwrap().to_string();
+        assert!(why.contains("the field \"locker\""), "{why}");
+    }
+}
+
+/// The node is elected before it has replayed its log, so it takes the cluster for a new one.
+#[test]
+pub(crate) fn a_cluster_with_an_id_keeps_the_encoding_of_its_first_instance() {
+    let begin_on_node_1 = Payload::Data(vec![0, 1].into());
+    let entries =
+        [Payload::Noop, Payload::Noop, begin_on_node_1].map(|payload| Entry { term: Term(1), payload });
+    let disk = Image { term: Term(1), entries: entries.into(), ..founded_image(IDS[0], [IDS[0]]) };
+
+    let lab = run_list(disk, 100, &[Some(None::<u8>)]);
+    assert_eq!(*lab.node(IDS[0]).unwrap().image(), [Some(None)]);
 }

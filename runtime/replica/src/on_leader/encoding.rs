@@ -1,40 +1,58 @@
 //! Encodes only values that can be read back. Any other would stop every node once it is committed.
 
+use alloc::{format, vec::Vec};
+
 use bytes::Bytes;
 use serde::{Serialize, de::DeserializeOwned};
 use thiserror::Error;
 
-use crate::{
-    applier::without_panic,
-    misread::{USUAL_CAUSES, is_misread},
-};
+use crate::{Encoding, Unreadable, applier::without_panic, encoding::named, misread::is_misread};
 
-/// A record of the state machine was not written, because postcard cannot encode it or read it back.
+/// A record of the state machine was not written, because it cannot be encoded or read back.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Error)]
 #[non_exhaustive]
 pub enum RecordError {
     /// A step has issued the record, so the instance was restarted.
     #[error(
-        "the instance was restarted, because a record of the type {type_name} cannot be read back; {USUAL_CAUSES}"
+        "the instance was restarted, because a record of the type {type_name} cannot be read back: {cause}"
     )]
     #[non_exhaustive]
     InStep {
         /// The name of the record's type.
         type_name: &'static str,
+        /// The likely cause.
+        cause: &'static str,
     },
-    /// A checkpoint has the record, so log compaction was postponed. There, a record must also have at least one
-    /// byte, be decoded from exactly its own bytes when others follow, and be accepted by `absorb`.
+    /// A checkpoint has the record, so log compaction was postponed. There, a record must also be accepted by `absorb`.
+    /// By position, it must have at least one byte, and be decoded from exactly its own bytes when others follow.
     #[error(
-        "the log was not compacted, because a record of the type {type_name} cannot be read back; {USUAL_CAUSES}"
+        "the log was not compacted, because a record of the type {type_name} cannot be read back: {cause}"
     )]
     #[non_exhaustive]
     InCheckpoint {
         /// The name of the record's type.
         type_name: &'static str,
+        /// The likely cause.
+        cause: &'static str,
     },
 }
 
-/// Encodes a value, unless it cannot be read back from these bytes.
+/// Appends a record with names to `bytes`, unless it cannot be read back. The error is the cause.
+pub(super) fn encode_with_names<R: Serialize + DeserializeOwned>(
+    record: &R,
+    bytes: Vec<u8>,
+) -> Result<Vec<u8>, &'static str> {
+    let encoded = without_panic(|| named::encode(record, bytes)).map_err(|_| "its serde code panics")?;
+    encoded.map_err(|why| why.cause)
+}
+
+/// Decodes a record with names, unless its type would drop or change a part of it.
+pub(super) fn decode_with_names<R: Serialize + DeserializeOwned>(bytes: &[u8]) -> Result<R, Unreadable> {
+    without_panic(|| Encoding::Names.decode(bytes))
+        .unwrap_or_else(|message| Err(Unreadable::because(format!("serde code has panicked: {message}"))))
+}
+
+/// Encodes a value by position, unless it cannot be read back from these bytes.
 pub(super) fn encode<T: Serialize + DeserializeOwned>(value: &T) -> Option<Bytes> {
     let bytes = postcard::to_allocvec(value).ok()?;
     let (read, _) = decode(&bytes)?;

@@ -96,7 +96,8 @@ pub enum Event<C, E> {
         failure: Failure,
     },
     /// This node cannot read an entry or snapshot, usually because a newer version wrote it. It has stopped,
-    /// so that its state does not diverge from the others'. Upgrade and restart it.
+    /// so that its state does not diverge from the others'. Log
+    /// [`OnLeader::read_error`](super::OnLeader::read_error), and upgrade and restart the node.
     ///
     /// A node that can read the records, but cannot recover the state machine from them, keeps following and
     /// postpones log compaction. It stops when it is elected, or when its log is full. One whose checkpoint has a
