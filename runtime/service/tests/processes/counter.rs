@@ -4,6 +4,7 @@
 mod client;
 mod cluster;
 mod node;
+mod shop;
 mod wipes;
 
 use std::{
@@ -13,7 +14,10 @@ use std::{
 
 use quorate_sim::depth::is_full;
 
-pub(crate) use self::{client::Kind, node::run_node, wipes::each_client_gets_its_own_replies};
+pub(crate) use self::{
+    client::Kind, node::run_node, shop::a_shop_survives_a_deployment_and_rollbacks,
+    wipes::each_client_gets_its_own_replies,
+};
 use self::{
     client::{Addition, Client, Outcomes, add_numbers},
     cluster::{Cluster, NODES},

@@ -64,6 +64,10 @@ fn main() -> ExitCode {
         test("counter::additions_in_sessions_survive_killed_leaders", || {
             counter::additions_survive_killed_leaders(Kind::InSession);
         }),
+        test(
+            "counter::shop::a_shop_survives_a_deployment_and_rollbacks",
+            counter::a_shop_survives_a_deployment_and_rollbacks,
+        ),
         test("counter::wipes::each_client_gets_its_own_replies", counter::each_client_gets_its_own_replies),
         test(
             "restore::a_restore_can_be_retried_after_a_crash",

@@ -24,7 +24,8 @@ impl StateMachine for Crashing {
         process::exit(CRASHED);
     }
 
-    fn restore(&mut self, _: &mut SnapshotReader<'_>) -> Result<(), Unreadable> {
+    fn restore(&mut self, from: &mut SnapshotReader<'_>) -> Result<(), Unreadable> {
+        from.read::<i64>()?;
         Ok(())
     }
 }

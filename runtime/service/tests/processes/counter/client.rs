@@ -45,7 +45,8 @@ impl Client {
                     return None;
                 }
                 Some("Unknown") => return None,
-                Some("NoLeader") => {}
+                Some("NoLeader" | "CatchingUp") => {}
+                Some("Stopped") => self.turn_to_next_node(),
                 Some(error) if error.starts_with("Waiting") || error.starts_with("NotLeader") => {
                     self.turn_to_next_node();
                 }

@@ -67,6 +67,18 @@ impl Cluster {
         self.processes[index(id)] = self.start_process(id);
     }
 
+    /// Kills a node, and restarts it with another setting, which later restarts use too.
+    pub(crate) fn deploy(&mut self, id: u64, setting: &'static str) {
+        self.setting = setting;
+        self.kill(id);
+        self.restart(id);
+    }
+
+    /// Waits until a node stops by itself, and returns its error.
+    pub(crate) fn why_ended(&self, id: u64) -> String {
+        self.processes[index(id)].line()
+    }
+
     /// Starts a node and waits until it accepts clients.
     fn start_process(&self, id: u64) -> Process {
         let mut command = child("counter");
