@@ -58,5 +58,7 @@ pub mod transport {}
 
 /// [Rolling restart]: crate::guide::operating#rolling-restart
 /// [Replace the node]: crate::guide::operating#replace-the-node
+/// [Back up and restore]: crate::guide::operating#back-up-and-restore
+/// [A lost majority]: crate::guide::operating#a-lost-majority
 #[doc = include_str!("../docs/upgrading.md")]
 pub mod upgrading {}

@@ -65,7 +65,7 @@ enum Bug {
 /// A number that cannot be decoded if its value is `None`, and that is misread if its sign is `Plus`.
 #[derive(Serialize, Deserialize)]
 struct Number {
-    #[serde(skip_serializing_if = "Option::is_none")]
+    #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "Option::deserialize")]
     value: Option<u64>,
     sign: Sign,
 }
@@ -84,13 +84,13 @@ impl Number {
     }
 }
 
-/// `Plus` is decoded as `Minus`, because serde counts the skipped variant only when it encodes.
+/// `Plus` is decoded as `Minus`.
 #[derive(Serialize, Deserialize)]
 enum Sign {
     None,
-    #[serde(skip)]
-    _Skipped,
+    #[serde(rename(serialize = "Minus"))]
     Plus,
+    #[serde(rename(serialize = "Plus"))]
     Minus,
 }
 
@@ -427,7 +427,7 @@ fn a_panic_in_a_command_is_reported_with_its_index() {
     let Ended::Broken(Broken::Panicked { at, message }) = ended else { panic!("{ended}") };
     assert_eq!(message, format!("a bug at {}", at.0));
     assert_eq!(block_on(node.read_at_least(node.seen(), Db::read)), Err(Error::Stopped));
-    assert!(block_on(node.read_stale(Db::read)).is_ok());
+    assert_eq!(block_on(node.read_stale(Db::read)), Err(Error::Stopped));
 
     let in_a_batch = check(Bug::PanicsInMidBatch, COMMANDS).unwrap_err().to_string();
     assert!(in_a_batch.ends_with("4: a bug at 4"), "{in_a_batch}");
@@ -457,13 +457,14 @@ fn a_retry_does_not_get_another_reply() {
 
 #[test]
 fn a_row_that_cannot_be_read_back_fails_a_backup_with_advice() {
-    for bug in [Bug::MisreadRow, Bug::BadRow] {
+    for (bug, advice) in [(Bug::MisreadRow, "read as another value"), (Bug::BadRow, "missing field `value`")]
+    {
         let directory = tempfile::tempdir().unwrap();
         let node = start_alone(directory.path(), bug);
         block_on(node.write("a".into())).unwrap();
         let error = block_on(node.stream_backup()).unwrap().write_to(Vec::new()).unwrap_err().to_string();
-        assert!(error.contains("a row"), "{bug:?}: {error}");
-        assert!(error.contains("skip_serializing_if"), "{bug:?}: {error}");
+        assert!(error.contains("Number) cannot be read back"), "{bug:?}: {error}");
+        assert!(error.contains(advice), "{bug:?}: {error}");
         block_on(node.stop()).unwrap();
     }
 }

@@ -2,12 +2,12 @@
 
 mod bank_v1;
 mod bank_v2;
+mod changes;
 mod checksum;
 mod cluster;
 mod database;
-mod named;
+mod divergence;
 mod programs;
-mod recipes;
 
 use std::error::Error;
 
@@ -39,11 +39,7 @@ fn a_database_is_upgraded_and_rolled_back_under_load() {
 
 #[test]
 fn the_guide_shows_the_tested_code() {
-    for file in [
-        include_str!("upgrading/bank_v2.rs"),
-        include_str!("upgrading/named.rs"),
-        include_str!("upgrading/checksum.rs"),
-    ] {
+    for file in [include_str!("upgrading/bank_v2.rs"), include_str!("upgrading/checksum.rs")] {
         let (title, code) = file.split_once("\n\n").unwrap();
         let block = format!("```rust\n{}```\n", code.replace("pub(super) ", ""));
         assert!(include_str!("../docs/upgrading.md").contains(&block), "{title}");

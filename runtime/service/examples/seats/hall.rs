@@ -23,14 +23,14 @@ impl Default for Hall {
     }
 }
 
-/// Stored in the log: add new commands at the end.
+/// Stored in the log, so keep the names of its variants and fields.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) enum Command {
     Book { seat: u32, name: String },
     Free { seat: u32 },
 }
 
-/// Stored in the sessions: add new replies at the end.
+/// Stored in the sessions, so keep the names of its variants.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Reply {
     Done,
@@ -60,8 +60,7 @@ impl StateMachine for Hall {
         }
     }
 
-    /// The version is the second value, because builds that store none expect the bookings first. A later
-    /// version writes `()` in their place, which stops those builds.
+    /// The version is the second value, because the snapshots of earlier builds have only the bookings.
     fn snapshot(&mut self, to: &mut SnapshotWriter) {
         to.write(&self.booked);
         to.write(&self.enabled);
@@ -85,18 +84,13 @@ impl StateMachine for Hall {
 }
 
 #[test]
-fn reads_a_snapshot_without_a_version_and_only_appends_one() -> Result<(), SnapshotError> {
-    use quorate_replica::{read_state, write_state};
-
+fn reads_a_snapshot_without_a_version() -> Result<(), SnapshotError> {
     let unversioned: &[u8] = b"\x06\0\0\0\0\0\0\0\x01\x07\x03Ann";
     let mut hall = Hall::default();
-    read_state(&mut hall, &[unversioned.into()])?;
+    hall.restore(&mut SnapshotReader::new(&[unversioned.into()]))?;
     quorate_service::read_back(&mut hall)?;
+
     assert_eq!(hall.booked, [(7, "Ann".into())].into());
-
-    let version_1 = b"\x01\0\0\0\0\0\0\0\x01";
-    assert_eq!(write_state(&mut hall, 100)?.concat(), [unversioned, version_1].concat());
-
     Ok(())
 }
 

@@ -15,7 +15,7 @@ pub(super) enum Reply {
     Balance(u64),
 }
 
-#[derive(Default)]
+#[derive(Default, Serialize, Deserialize)]
 pub(super) struct Bank {
     pub(super) balances: BTreeMap<u64, u64>,
 }
@@ -31,10 +31,10 @@ impl StateMachine for Bank {
     }
 
     fn snapshot(&mut self, to: &mut SnapshotWriter) {
-        to.write(&self.balances);
+        to.write(self);
     }
 
     fn restore(&mut self, from: &mut SnapshotReader<'_>) -> Result<(), SnapshotError> {
-        from.read_into(&mut self.balances)
+        from.read_into(self)
     }
 }

@@ -27,11 +27,12 @@ pub(super) enum Reply {
     Rejected,
 }
 
-#[derive(Default)]
+#[derive(Default, Serialize, Deserialize)]
 pub(super) struct Bank {
     pub(super) balances: BTreeMap<u64, u64>,
-    // New in version 2:
-    pub(super) enabled: u32,
+    // New in version 2, which version 1 can read until they are set:
+    pub(super) enabled: Option<u32>,
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub(super) frozen: BTreeSet<u64>,
 }
 
@@ -48,10 +49,10 @@ impl StateMachine for Bank {
                 Reply::Balance(*balance)
             }
             Command::EnableV2 => {
-                self.enabled = self.enabled.max(2);
+                self.enabled = self.enabled.max(Some(2));
                 Reply::Done
             }
-            Command::Freeze { .. } if self.enabled < 2 => Reply::Rejected,
+            Command::Freeze { .. } if self.enabled < Some(2) => Reply::Rejected,
             Command::Freeze { id } => {
                 self.frozen.insert(id);
                 Reply::Done
@@ -60,30 +61,14 @@ impl StateMachine for Bank {
     }
 
     fn snapshot(&mut self, to: &mut SnapshotWriter) {
-        if self.enabled < 2 {
-            to.write(&self.balances); // exactly as version 1
-            return;
-        }
-
-        to.write(&()); // version 1 fails here
-        to.write(&self.enabled);
-        to.write(&self.balances);
-        to.write(&self.frozen);
+        to.write(self);
     }
 
     fn restore(&mut self, from: &mut SnapshotReader<'_>) -> Result<(), SnapshotError> {
-        let is_version_1 = from.clone().read::<()>().is_err();
-        if is_version_1 {
-            *self = Self { balances: from.read()?, ..Self::default() };
-            return Ok(());
+        from.read_into(self)?;
+        if self.enabled > Some(VERSION) {
+            return Err(SnapshotError::because("it needs a later version of this program"));
         }
-
-        from.read::<()>()?;
-        let enabled = from.read()?;
-        if enabled > VERSION {
-            return Err(SnapshotError::because(format!("it needs version {enabled} of this program")));
-        }
-        *self = Self { enabled, balances: from.read()?, frozen: from.read()? };
         Ok(())
     }
 }
@@ -99,7 +84,7 @@ pub(super) async fn enable(node: &Node<Sessions<Bank>>) -> Result<Reply, Box<dyn
 
 /// For clients. The check cannot become outdated, because `enabled` only grows.
 pub(super) async fn freeze(node: &Node<Sessions<Bank>>, id: u64) -> Result<Reply, Box<dyn Error>> {
-    if node.read(|bank| bank.state().enabled).await? < 2 {
+    if node.read(|bank| bank.state().enabled).await? < Some(2) {
         return Err("version 2 is not enabled yet".into());
     }
     Ok(node.write_plain(Command::Freeze { id }).await?)

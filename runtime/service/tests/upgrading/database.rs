@@ -44,7 +44,7 @@ impl Tables {
     /// Version 1 checks no version, but does not start without its metadata.
     fn store_v2(&mut self, metadata: &Metadata) {
         self.store_v1(metadata);
-        if self.bank.enabled >= 2 {
+        if self.bank.enabled >= Some(2) {
             self.metadata_v2.append(&mut self.metadata);
         }
     }
@@ -124,9 +124,9 @@ impl DatabaseV2 {
     }
 }
 
-fn check_version(enabled: u32) -> Result<(), String> {
-    if enabled > VERSION {
-        return Err(format!("the data needs version {enabled} of this program"));
+fn check_version(enabled: Option<u32>) -> Result<(), String> {
+    if enabled > Some(VERSION) {
+        return Err("the data needs a later version of this program".into());
     }
     Ok(())
 }
@@ -140,7 +140,7 @@ impl PersistentStateMachine for DatabaseV2 {
 
     fn metadata(&self, key: u32) -> Result<Option<Vec<u8>>, String> {
         let tables = self.0.transaction();
-        let table = if tables.bank.enabled >= 2 { &tables.metadata_v2 } else { &tables.metadata };
+        let table = if tables.bank.enabled >= Some(2) { &tables.metadata_v2 } else { &tables.metadata };
         Ok(table.get(&key).cloned())
     }
 
@@ -158,8 +158,8 @@ impl PersistentStateMachine for DatabaseV2 {
     fn snapshot(&self) -> Result<Rows<RowV2, String>, String> {
         let bank = &self.0.transaction().bank;
         let mut rows = Vec::new();
-        if bank.enabled >= 2 {
-            rows.push(RowV2::Enabled(bank.enabled));
+        if let Some(version) = bank.enabled {
+            rows.push(RowV2::Enabled(version));
             rows.extend(bank.frozen.iter().copied().map(RowV2::Frozen));
         }
         rows.extend(bank.balances.iter().map(|(id, balance)| RowV2::Balance(*id, *balance)));
@@ -177,8 +177,8 @@ impl PersistentStateMachine for DatabaseV2 {
                     staging.balances.insert(id, balance);
                 }
                 RowV2::Enabled(version) => {
-                    check_version(version)?;
-                    staging.enabled = version;
+                    staging.enabled = Some(version);
+                    check_version(staging.enabled)?;
                 }
                 RowV2::Frozen(id) => {
                     staging.frozen.insert(id);
@@ -205,7 +205,7 @@ pub(super) async fn enable(node: &Node<Persistent<DatabaseV2>>) -> Result<Reply,
 }
 
 pub(super) async fn freeze(node: &Node<Persistent<DatabaseV2>>, id: u64) -> Result<Reply, Box<dyn Error>> {
-    if node.read(|database| database.0.transaction().bank.enabled).await? < 2 {
+    if node.read(|database| database.0.transaction().bank.enabled).await? < Some(2) {
         return Err("version 2 is not enabled yet".into());
     }
     Ok(node.write(Command::Freeze { id }).await?)
