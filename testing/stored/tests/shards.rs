@@ -1,15 +1,17 @@
-//! Accounts in shards, by ranges and by hash. `1be35dc3/write.rs` wrote them, and `c3b4687a/write.rs` the backups.
+//! Accounts in shards, by ranges and by hash. `1be35dc3/write.rs` wrote them, `c3b4687a/write.rs` the backups, and
+//! `2c572f8c/write.rs` both with names.
 
-use std::{collections::BTreeMap, path::Path};
+use std::{collections::BTreeMap, fs::File, path::Path};
 
-use quorate_shards::{Backup, Config, Layout, Shards, StateMachine as _};
+use quorate_shards::{Backup, Config, Encoding, Layout, Shards, StateMachine as _};
 
 use crate::{
     running::{addresses, copy, path_of, soon},
     state_machines::{Accounts, Balances},
 };
 
-const RELEASES: [&str; 2] = ["1be35dc3", "117ec2b6"];
+const RELEASES: [&str; 3] = ["1be35dc3", "117ec2b6", WITH_NAMES];
+const WITH_NAMES: &str = "2c572f8c";
 
 /// The accounts `a` to `z` with 100 each, after these changes.
 fn balances(changes: &[(&str, i64)]) -> Balances {
@@ -68,6 +70,7 @@ async fn assert_accounts_are_kept<const N: usize>(
     assert_balances(&nodes[0], balances.clone()).await;
     let status = nodes[0].status().await.unwrap();
     assert_eq!(status.layout, Some(layout));
+    assert_eq!(status.encoding == Some(Encoding::Names), release == WITH_NAMES);
     assert_eq!(status.nodes, ids.to_vec());
     assert!(status.parts.iter().all(|part| part.nodes.len() == 2), "{:?}", status.parts);
     soon(nodes[1].transact(balances.keys().map(|name| (name.clone(), 1)))).await.unwrap();
@@ -110,23 +113,30 @@ async fn keys_are_hashed_to_the_shards_that_have_them() {
 
 #[tokio::test]
 async fn a_backup_restores_its_accounts_and_bounds() {
-    restore("dc8e27d7/shards.backup").await;
-    restore("c3b4687a/shards.backup").await;
-    restore("117ec2b6/shards.backup").await;
+    restore("dc8e27d7/shards.backup", |backup| backup, Encoding::Positions).await;
+    restore("c3b4687a/shards.backup", |backup| backup, Encoding::Positions).await;
+    restore("117ec2b6/shards.backup", |backup| backup, Encoding::Positions).await;
+    restore("2c572f8c/shards.backup", |backup| backup, Encoding::Names).await;
 }
 
-async fn restore(file: &str) {
+#[tokio::test]
+async fn a_backup_of_the_last_release_converts_to_names() {
+    restore("117ec2b6/shards.backup", Backup::converted, Encoding::Names).await;
+}
+
+async fn restore(file: &str, prepare: fn(Backup<File>) -> Backup<File>, encoding: Encoding) {
     let data = tempfile::tempdir().unwrap();
     let addresses = addresses([1, 2]);
     let nodes = [1, 2].map(|id| {
-        let backup = Backup::read_from(std::fs::File::open(path_of(file)).unwrap()).unwrap();
+        let backup = Backup::read_from(File::open(path_of(file)).unwrap()).unwrap();
         assert_eq!(backup.cluster(), "ranges");
         assert_eq!(backup.layout(), Layout::Ranges);
         let nodes = addresses.iter().map(|(id, address)| (*id, address.as_str()));
         let config = Config::new("restored", id, data.path().join(id.to_string()), nodes).unwrap();
-        Shards::start_from(backup, config).unwrap()
+        Shards::start_from(prepare(backup), config).unwrap()
     });
     assert_balances(&nodes[1], balances(&[("a", -30), ("z", 30)])).await;
+    assert_eq!(nodes[1].status().await.unwrap().encoding, Some(encoding));
 
     let first_keys: Vec<_> =
         nodes[0].status().await.unwrap().parts.into_iter().map(|part| part.first).collect();
