@@ -36,7 +36,8 @@ impl Events {
             self.has_warned_of_positions = true;
             warn!(
                 node = id,
-                "this cluster stores values by position, as quorate 0.1 did: convert it before you change a stored type"
+                "this cluster stores values by position, as quorate 0.1 did: before you change a stored type, follow \
+                 \"A cluster that stores positions\" in the operations guide of quorate-shards"
             );
         }
 
