@@ -35,7 +35,10 @@ pub enum Error {
         source: io::Error,
     },
     /// The advertised address is a wildcard address such as `0.0.0.0`, or has port 0.
-    #[error("others cannot send to {address}: set `gossip.address` to one at which they reach this member")]
+    #[error(
+        "others cannot send to {address}: set `gossip.address`, or `advertise` in a file, to one at which they reach \
+         this member"
+    )]
     Unspecified {
         /// The address.
         address: String,
@@ -52,6 +55,15 @@ pub enum Error {
     /// A secret is empty, which would let anyone join.
     #[error("the group's secret is empty")]
     NoSecret,
+    /// `gossip.id` differs from the id that the [`Config`](crate::Config) was created with.
+    #[error("`gossip.id` is {found}, but this is member {id}: change only the other fields of `gossip`")]
+    #[non_exhaustive]
+    GossipId {
+        /// The member that is to be started.
+        id: u64,
+        /// The id in `gossip`.
+        found: u64,
+    },
     /// The gossip settings are invalid.
     #[error(transparent)]
     Config(#[from] ConfigError),

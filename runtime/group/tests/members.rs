@@ -413,6 +413,10 @@ async fn configuration_errors_name_their_cause() {
         error(Member::start(taken).await).starts_with(&format!("cannot listen on {}: ", member.address()))
     );
 
+    let mut other_id = config(2, "secret");
+    other_id.gossip = config(1, "secret").gossip;
+    assert!(error(Member::start(other_id).await).starts_with("`gossip.id` is 1, but this is member 2"));
+
     let mut large = config(2, "secret");
     large.gossip.message_bytes_max = 1_384;
     assert!(error(Member::start(large).await).contains("holds at most 1383"));

@@ -8,6 +8,7 @@ use quorate_kv::{
     server::Password,
 };
 use quorate_machine::NodeId;
+use quorate_quorum::Voters;
 
 use super::{any_port, config, connect, create_cluster, expect, page, start, start_new};
 use crate::session::configs_of;
@@ -192,4 +193,21 @@ pub(crate) async fn members_are_shown_and_changed_by_a_hidden_command() {
     }
 
     node.stop().await.unwrap();
+}
+
+#[tokio::test]
+async fn a_node_rejects_raft_settings_with_another_id_or_other_voters() {
+    let folder = tempfile::tempdir().unwrap();
+    let configs = crate::session::configs(folder.path());
+
+    let mut alone = configs[1].clone();
+    alone.core.raft.voters = Voters::majority([NodeId(2)]).unwrap();
+    let mut other_id = configs[1].clone();
+    other_id.core.raft = configs[0].core.raft.clone();
+
+    for config in [alone, other_id] {
+        let error = Node::start(config).await.unwrap_err();
+        assert!(matches!(error, StartError::RaftIdentity { node: 2, .. }), "{error}");
+        assert!(!configs[1].data.exists());
+    }
 }
