@@ -3,7 +3,8 @@ use std::fmt;
 use quorate_gossip::Builder;
 use quorate_machine::NodeId;
 
-/// The configuration of a [`Member`](crate::Member).
+/// The configuration of a [`Member`](crate::Member). It implements `Deserialize`, so you can read it from a
+/// file.
 #[derive(Clone)]
 pub struct Config {
     pub(crate) listen: String,
@@ -15,7 +16,8 @@ pub struct Config {
     /// The settings that are not in `gossip`.
     pub(crate) builder: Builder,
     /// Intervals and limits, which must be the same on all members. `gossip.address` is the advertised host
-    /// and port; if it is empty, the listen address is advertised.
+    /// and port; if it is empty, the listen address is advertised. Leave `gossip.id` as it is, or the member does
+    /// not start.
     pub gossip: quorate_gossip::Config,
 }
 

@@ -9,6 +9,7 @@
 
 mod address;
 mod config;
+mod config_file;
 mod datagram;
 mod error;
 mod event;

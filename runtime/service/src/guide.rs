@@ -35,6 +35,7 @@ pub mod metrics {}
 /// [Catching up]: crate::guide::database#catching-up
 /// [If nodes were started from such copies]: crate::guide::operating#if-nodes-were-started-from-such-copies
 /// [Overload]: crate::guide#overload
+/// [Large commands]: crate::guide#large-commands
 /// [The list of nodes]: crate::guide::operating#the-list-of-nodes
 /// [Back up and restore]: crate::guide::operating#back-up-and-restore
 #[doc = include_str!("../docs/operating/README.md")]

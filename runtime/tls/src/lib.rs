@@ -4,6 +4,8 @@
 #![allow(clippy::disallowed_types, reason = "connections share certificates that change")]
 #![allow(clippy::std_instead_of_core, clippy::std_instead_of_alloc, reason = "all of this crate needs std")]
 
+#[cfg(feature = "serde")]
+mod config_file;
 mod dial;
 mod error;
 mod files;

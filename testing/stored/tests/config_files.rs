@@ -1,8 +1,9 @@
-//! The settings of all primitives in configuration files.
+//! The settings of all primitives and of the runtime in configuration files.
 
 mod every_type;
 mod forms;
 mod loaders;
+mod runtime;
 
 /// `quorate-hashring` depends on none of our crates, and a package cannot include a file of another one.
 #[test]

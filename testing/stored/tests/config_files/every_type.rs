@@ -76,7 +76,7 @@ fn assert_unknown_fields_are_errors(name: &str, load: Load, loader: Loader, file
 }
 
 /// The JSON pointers of all tables in a file.
-fn tables(value: &Value, pointer: &str) -> Vec<String> {
+pub(super) fn tables(value: &Value, pointer: &str) -> Vec<String> {
     let Some(table) = value.as_object() else { return Vec::new() };
     let mut pointers = vec![pointer.to_owned()];
     for (key, value) in table {
@@ -85,7 +85,7 @@ fn tables(value: &Value, pointer: &str) -> Vec<String> {
     pointers
 }
 
-fn durations_as_text(value: &Value) -> Value {
+pub(super) fn durations_as_text(value: &Value) -> Value {
     let Some(table) = value.as_object() else { return value.clone() };
     if let Ok(duration) = serde_json::from_value::<Duration>(value.clone()) {
         return format!("{duration:?}").into();
