@@ -10,7 +10,10 @@ mod extreme_settings;
 mod hall;
 mod initial_voters;
 mod list;
+mod names;
 mod on_leader;
+#[path = "../f4b84d20/orders.rs"]
+mod orders;
 mod paxos_wal_ids;
 mod persistent;
 mod primitives;

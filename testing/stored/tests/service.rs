@@ -144,6 +144,32 @@ async fn assert_backup_starts(stored: &Stored) {
     stop(&nodes).await;
 }
 
+/// Whether a backup has the name of a field of its table of sessions.
+fn has_names(backup: &Backup) -> bool {
+    let mut file = Vec::new();
+    backup.write_to(&mut file).unwrap();
+    String::from_utf8_lossy(&file).contains("by_use")
+}
+
+#[tokio::test]
+async fn a_service_keeps_positions_until_its_backup_is_converted() {
+    let data = copy("117ec2b6/service");
+    let nodes = start("service", data.path(), [1, 3, 4]);
+    expect(&nodes, &SESSIONS, &lines(&["after the backup"])).await;
+    write_in_a_new_session(&nodes[0]).await;
+    let backup = soon(nodes[0].backup()).await.unwrap();
+    assert!(!has_names(&backup));
+    stop(&nodes).await;
+
+    let data = tempfile::tempdir().unwrap();
+    let config = config("converted", data.path(), 1, &addresses([1]));
+    let backup = backup.converted(&config, Sessions::new(Lines::default())).unwrap();
+    let nodes = [Node::start_from(&backup, config, Sessions::new(Lines::default())).unwrap()];
+    expect(&nodes, &SESSIONS, &lines(&["after the backup", "today"])).await;
+    assert!(has_names(&soon(nodes[0].backup()).await.unwrap()));
+    stop(&nodes).await;
+}
+
 /// `c3b4687a/write.rs` wrote this one.
 #[tokio::test]
 async fn a_backup_keeps_its_session_and_skips_later_ids() {

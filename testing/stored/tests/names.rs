@@ -1,0 +1,87 @@
+//! Services that store their values with names. `f4b84d20/write_service.rs` wrote them.
+
+use std::{
+    fs::{self, File},
+    path::Path,
+};
+
+use quorate_service::{Backup, Config, Node, Persistent, Response, Sessions, block_on};
+
+use crate::{
+    orders::{OrderTable, Orders, Receipt, first_in_session, initial_state, order},
+    running::{copy, path_of},
+};
+
+fn config(directory: &Path) -> Config {
+    Config::new("orders", 1, directory.join("1"), [(1, "127.0.0.1:0")]).unwrap()
+}
+
+/// A retry gets its stored reply, and the node has exactly these items. It then adds the item `today`, and stops.
+fn continue_service(node: &Node<Sessions<Orders>>, items: &[&str]) {
+    let reply = block_on(node.write(first_in_session("a duplicate")));
+    assert_eq!(reply, Ok(Response::Reply(Receipt { orders: 2 })));
+
+    let orders = block_on(node.read(|orders| orders.state().0.clone())).unwrap();
+    assert_eq!(orders, items.iter().copied().map(order).collect::<Vec<_>>());
+
+    block_on(node.write_plain(order("today"))).unwrap();
+    block_on(node.stop()).unwrap();
+}
+
+#[test]
+fn a_service_continues_with_and_without_a_snapshot() {
+    for stored in ["f4b84d20/service", "f4b84d20/service-log", "f4b84d20/service-checksum"] {
+        let data = copy(stored);
+        let start = || Node::start(config(data.path()), initial_state("initial")).unwrap();
+        continue_service(&start(), &["initial", "first", "last"]);
+        continue_service(&start(), &["initial", "first", "last", "today"]);
+    }
+}
+
+#[test]
+fn a_stored_log_rejects_another_initial_state() {
+    for (stored, words) in [
+        ("f4b84d20/service-log", r#"the field "item" differs"#),
+        ("f4b84d20/service-checksum", "its checksum differs"),
+    ] {
+        let data = copy(stored);
+        let node = Node::start(config(data.path()), initial_state("another")).unwrap();
+        assert!(block_on(node.read(|_| ())).is_err(), "{stored}");
+
+        let why = block_on(node.stop()).unwrap_err().to_string();
+        assert!(why.contains(words), "{why}");
+    }
+}
+
+#[test]
+fn a_service_starts_from_a_backup() {
+    let data = tempfile::tempdir().unwrap();
+    let backup = Backup::read_from(File::open(path_of("f4b84d20/service.backup")).unwrap()).unwrap();
+    let node = Node::start_from(&backup, config(data.path()), initial_state("initial")).unwrap();
+    continue_service(&node, &["initial", "first"]);
+}
+
+fn continue_database(node: &Node<Persistent<OrderTable>>) {
+    let session = fs::read_to_string(path_of("f4b84d20/persistent.session")).unwrap().parse().unwrap();
+    assert_eq!(block_on(node.write_once(session, 1, order("a duplicate"))), Ok(Receipt { orders: 1 }));
+    assert_eq!(block_on(node.write_once(session, 2, order("today"))), Ok(Receipt { orders: 3 }));
+
+    let orders = block_on(node.read(|table| table.orders.clone())).unwrap();
+    assert_eq!(orders, ["first", "last", "today"].map(order));
+    block_on(node.stop()).unwrap();
+}
+
+#[test]
+fn a_database_continues_with_the_entry_that_only_its_log_has() {
+    let data = copy("f4b84d20/persistent");
+    let table = serde_json::from_slice(&fs::read(path_of("f4b84d20/persistent.database")).unwrap()).unwrap();
+    continue_database(&Node::start_persistent(config(data.path()), Persistent::new(table)).unwrap());
+}
+
+#[test]
+fn a_database_starts_from_a_backup() {
+    let data = tempfile::tempdir().unwrap();
+    let backup = File::open(path_of("f4b84d20/persistent.backup")).unwrap();
+    let table = Persistent::new(OrderTable::default());
+    continue_database(&Node::start_persistent_from(backup, config(data.path()), table).unwrap());
+}
