@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::stock::{self, Change, Claim};
 
-/// A later version appends a variant with its number, and sends that row first. This program stops at it.
+/// A later version adds a variant with its number, and sends that row first. This program stops at it.
 #[derive(Serialize, Deserialize)]
 pub(super) enum Row {
     Stock(String, u64),
