@@ -6,7 +6,7 @@ use quorate_machine::{Durable, Effect, Input, InputOf, Machine, NodeId, OutboxOf
 use quorate_quorum::Voters;
 use quorate_raft::{Body, Entries, Entry, Envelope, Index, LogId, Message, Payload, Role, Term};
 use quorate_replica::{
-    Config, Event, Failure, Seen, SnapshotReader, SnapshotWriter, StateMachine, Unreadable,
+    Config, Encoding, Event, Failure, Seen, SnapshotReader, SnapshotWriter, StateMachine, Unreadable,
     detached::{self, Applier, Command, Detached},
 };
 
@@ -19,6 +19,7 @@ struct Count(u64);
 impl StateMachine for Count {
     type Command = String;
     type Reply = u64;
+    const ENCODING: Encoding = Encoding::Positions;
 
     fn apply(&mut self, _: String) -> u64 {
         self.0 += 1;

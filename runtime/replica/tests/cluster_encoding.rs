@@ -25,6 +25,7 @@ fn config_of(id: u64, voters: &[u64]) -> Config {
 #[test]
 pub(crate) fn a_cluster_of_the_last_release_keeps_its_bytes_even_without_a_command() {
     let mut node = Lab::start_by_position(config(), Texts::default());
+    node.replay().unwrap();
     node.submit(Command::Compact);
     let snapshot = node.disk().snapshot.clone().unwrap();
     assert_eq!(snapshot.parts().concat(), [1, 0, 0, 0, 0, 0, 0, 0, 0]);

@@ -372,8 +372,8 @@ pub(crate) fn a_node_catches_up_whichever_limit_is_small() {
 /// on, even after a restart.
 #[test]
 pub(crate) fn a_state_that_outgrows_the_log_names_the_limit_that_it_needs() {
-    // The node wants twice its snapshot, which has 9 bytes besides the padding.
-    for (padding, wanted) in [(4_000, None), (6_000, Some(2 * (6_000 + 9)))] {
+    // The node wants twice its snapshot, which has 17 bytes besides the padding.
+    for (padding, wanted) in [(4_000, None), (6_000, Some(2 * (6_000 + 17)))] {
         let raft = quorate_raft::Config { log_bytes_max: 10_000, ..raft() };
         let config = Config { snapshot_log_bytes_min: 2_000, ..Config::new(raft) };
         let mut lab = founded(TextLab::new(), &[ID]);

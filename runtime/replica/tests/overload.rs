@@ -201,7 +201,10 @@ fn a_sole_voter_commits_a_large_burst_with_one_sync() {
     let config = Config::new(RaftConfig::new(id, Voters::majority([id]).unwrap()));
     let mut lab = founded(Lab::<Replica<Sink, fn(&Sink)>>::new(), &[id]);
     lab.start(id, (config, Sink::default())).unwrap();
+    // A cluster's first command is committed by itself.
+    lab.submit(id, Command::Write(vec![7].into()));
     lab.run(2 * SECOND);
+    lab.take_events();
 
     lab.delay_disk(id, SECOND);
     for _ in 0..30 {

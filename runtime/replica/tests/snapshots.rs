@@ -3,7 +3,8 @@
 use core::ops::Range;
 
 use quorate_replica::{
-    Bytes, Command, Config, Event, SnapshotReader, SnapshotWriter, StateMachine, Unreadable, write_state,
+    Bytes, Command, Config, Encoding, Event, SnapshotReader, SnapshotWriter, StateMachine, Unreadable,
+    write_state,
 };
 
 use crate::lab::{Lab, config};
@@ -118,6 +119,7 @@ struct Value((String, [u8; 4]));
 impl StateMachine for Value {
     type Command = ();
     type Reply = ();
+    const ENCODING: Encoding = Encoding::Positions;
 
     fn apply(&mut self, (): ()) {}
 

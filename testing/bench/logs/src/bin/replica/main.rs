@@ -45,8 +45,10 @@ enum Mode {
 
 #[derive(Clone, Copy, Debug, ValueEnum)]
 enum Engine {
-    /// quorate-replica
+    /// quorate-replica, with names
     Replica,
+    /// quorate-replica, with positions
+    ReplicaByPosition,
     /// openraft, with one outstanding append per follower
     Openraft,
     /// openraft, with pipelined appends
@@ -71,7 +73,8 @@ fn run_once(engine: Engine, load: Load) -> Result<Outcome, Problem> {
     let runtime = Builder::new_current_thread().enable_time().build()?;
     LocalSet::new().block_on(&runtime, async {
         match engine {
-            Engine::Replica => load.run(quorate::start(load.bytes).await?, &APPLIED).await,
+            Engine::Replica => load.run(quorate::start::<true>(load.bytes).await?, &APPLIED).await,
+            Engine::ReplicaByPosition => load.run(quorate::start::<false>(load.bytes).await?, &APPLIED).await,
             Engine::Openraft => load.run(openraft::start(false).await?, &APPLIED).await,
             Engine::OpenraftPipelined => load.run(openraft::start(true).await?, &APPLIED).await,
         }

@@ -6,9 +6,9 @@ use std::{collections::VecDeque, process};
 
 use bytes::Bytes;
 use quorate_machine::Stepper;
-use quorate_raft::Image;
+use quorate_raft::{Image, Message};
 use quorate_replica::{
-    Command, Config, Durable as _, Effect, Event, Machine, NodeId, RaftConfig, Replica, Role, Seed,
+    Command, Config, Durable as _, Effect, Encoding, Event, NodeId, Query, RaftConfig, Replica, Role, Seed,
     SnapshotReader, SnapshotWriter, StateMachine, Tag, Ticket, Time, Unreadable, Voters,
 };
 use tokio::{
@@ -26,11 +26,12 @@ const IDS: [NodeId; 3] = [NodeId(0), NodeId(1), NodeId(2)];
 /// About what an entry counts as, without its command.
 const ENTRY_BYTES: u64 = 46;
 
-struct Counter(u64);
+struct Counter<const HAS_NAMES: bool>(u64);
 
-impl StateMachine for Counter {
+impl<const HAS_NAMES: bool> StateMachine for Counter<HAS_NAMES> {
     type Command = Bytes;
     type Reply = u64;
+    const ENCODING: Encoding = if HAS_NAMES { Encoding::Names } else { Encoding::Positions };
 
     fn apply(&mut self, _: Bytes) -> u64 {
         self.0 += 1;
@@ -47,12 +48,21 @@ impl StateMachine for Counter {
     }
 }
 
-type Query = fn(&Counter) -> u64;
-type Node = Replica<Counter, Query>;
+type Node<const HAS_NAMES: bool> = Replica<Counter<HAS_NAMES>, ReadCount>;
+
+struct ReadCount;
+
+impl<const HAS_NAMES: bool> Query<Counter<HAS_NAMES>> for ReadCount {
+    type Answer = u64;
+
+    fn answer(self, counter: &Counter<HAS_NAMES>) -> u64 {
+        counter.0
+    }
+}
 
 enum Request {
-    Message(NodeId, <Node as Machine>::Message),
-    Client(Command<Bytes, Query>, oneshot::Sender<u64>),
+    Message(NodeId, Message),
+    Client(Command<Bytes, ReadCount>, oneshot::Sender<u64>),
     /// Sets the clock of the node forward, and asks for its role.
     Advance(Duration, oneshot::Sender<Role>),
 }
@@ -60,11 +70,11 @@ enum Request {
 #[derive(Clone, Copy)]
 struct Network(&'static [mpsc::UnboundedSender<Request>]);
 
-pub(crate) async fn start(command_bytes: u32) -> Result<impl Leader, Problem> {
+pub(crate) async fn start<const HAS_NAMES: bool>(command_bytes: u32) -> Result<impl Leader, Problem> {
     let (senders, inboxes): (Vec<_>, Vec<_>) = IDS.iter().map(|_| mpsc::unbounded_channel()).unzip();
     let network = Network(senders.leak());
     for (id, inbox) in IDS.into_iter().zip(inboxes) {
-        let driver = Driver::new(id, network, command_bytes)?;
+        let driver = Driver::<HAS_NAMES>::new(id, network, command_bytes)?;
         spawn_local(async move {
             if let Err(problem) = driver.run(inbox).await {
                 eprintln!("error: node {}: {problem}", id.0);
@@ -94,7 +104,7 @@ impl Network {
         Ok(self.0[to.0 as usize].send(request).map_err(|_| "a node has stopped")?)
     }
 
-    async fn call(self, command: Command<Bytes, Query>) -> Result<u64, Problem> {
+    async fn call(self, command: Command<Bytes, ReadCount>) -> Result<u64, Problem> {
         let (client, reply) = oneshot::channel();
         self.send(IDS[0], Request::Client(command, client))?;
         Ok(reply.await?)
@@ -116,19 +126,19 @@ impl Leader for Network {
     }
 
     fn read(self) -> impl Future<Output = Result<u64, Problem>> {
-        self.call(Command::Read(|counter| counter.0))
+        self.call(Command::Read(ReadCount))
     }
 }
 
-struct Driver {
+struct Driver<const HAS_NAMES: bool> {
     id: NodeId,
-    node: Stepper<Node>,
+    node: Stepper<Node<HAS_NAMES>>,
     network: Network,
     /// The waiting clients, in the order of their tags. Replies come in that order too.
     clients: VecDeque<(Tag, oneshot::Sender<u64>)>,
 }
 
-impl Driver {
+impl<const HAS_NAMES: bool> Driver<HAS_NAMES> {
     fn new(id: NodeId, network: Network, command_bytes: u32) -> Result<Self, Problem> {
         let raft = RaftConfig {
             heartbeat: HEARTBEAT,

@@ -11,9 +11,10 @@ use crate::{
 
 const CLIENTS: [u32; 3] = [1, 64, 4_096];
 
-/// A figure of `Replica`, and the better one of openraft's two configurations.
-struct Pair {
-    replica: f64,
+/// A figure of `Replica` for each encoding, and the better one of openraft's two configurations.
+struct Figures {
+    names: f64,
+    positions: f64,
     openraft: f64,
 }
 
@@ -23,9 +24,9 @@ pub(crate) fn print(rounds: u16, counts_instructions: bool) -> Result<(), Proble
         version.map_err(|error| format!("--instructions needs valgrind: {error}"))?;
     }
 
-    let mut columns = vec!["bytes", "clients", "CPU time, µs: `Replica`", "openraft"];
+    let mut columns = vec!["bytes", "clients", "CPU time, µs: names", "positions", "openraft"];
     if counts_instructions {
-        columns.extend(["instructions: `Replica`", "openraft"]);
+        columns.extend(["instructions: names", "positions", "openraft"]);
     }
     println!("| operation | {} |\n|---|{}", columns.join(" | "), "---:|".repeat(columns.len()));
 
@@ -51,7 +52,7 @@ pub(crate) fn print(rounds: u16, counts_instructions: bool) -> Result<(), Proble
 }
 
 /// The median CPU time per operation.
-fn cpu_micros(load: Load, rounds: u16) -> Result<Pair, Problem> {
+fn cpu_micros(load: Load, rounds: u16) -> Result<Figures, Problem> {
     let mut times = Engine::ALL.map(|_| Vec::new());
     for _ in 0..rounds {
         for (engine, times) in Engine::ALL.into_iter().zip(&mut times) {
@@ -59,14 +60,14 @@ fn cpu_micros(load: Load, rounds: u16) -> Result<Pair, Problem> {
         }
     }
 
-    Ok(Pair::new(times.map(|mut times| {
+    Ok(Figures::new(times.map(|mut times| {
         times.sort();
         times[times.len() / 2].as_secs_f64() * 1e6 / f64::from(load.operations)
     })))
 }
 
 /// Instructions per operation: a run of 2N operations minus a run of N, so startup is not counted.
-fn instructions(load: Load) -> Result<Pair, Problem> {
+fn instructions(load: Load) -> Result<Figures, Problem> {
     let operations = match load {
         Load { clients: 1, .. } => 1_024,
         Load { operation: Operation::Read, .. } => 8_192,
@@ -80,7 +81,7 @@ fn instructions(load: Load) -> Result<Pair, Problem> {
         let total = |operations| callgrind(engine, Load { operations, ..load }, profile.path());
         *count = (total(2 * operations)? - total(operations)?) / f64::from(operations);
     }
-    Ok(Pair::new(counts))
+    Ok(Figures::new(counts))
 }
 
 fn callgrind(engine: Engine, load: Load, profile: &Path) -> Result<f64, Problem> {
@@ -117,16 +118,16 @@ fn name(value: &impl ValueEnum) -> String {
 }
 
 impl Engine {
-    const ALL: [Self; 3] = [Self::Replica, Self::Openraft, Self::OpenraftPipelined];
+    const ALL: [Self; 4] = [Self::Replica, Self::ReplicaByPosition, Self::Openraft, Self::OpenraftPipelined];
 }
 
-impl Pair {
-    fn new([replica, sequential, pipelined]: [f64; 3]) -> Self {
-        Self { replica, openraft: sequential.min(pipelined) }
+impl Figures {
+    fn new([names, positions, sequential, pipelined]: [f64; 4]) -> Self {
+        Self { names, positions, openraft: sequential.min(pipelined) }
     }
 
     fn cells(&self, decimals: usize) -> String {
-        let Self { replica, openraft } = self;
-        format!("{replica:.decimals$} | {openraft:.decimals$} ({:.2}×)", openraft / replica)
+        let Self { names, positions, openraft } = self;
+        format!("{names:.decimals$} | {positions:.decimals$} | {openraft:.decimals$} ({:.2}× and {:.2}×)", openraft / names, openraft / positions)
     }
 }
