@@ -69,6 +69,7 @@ struct Compound {
 
 impl Digest {
     /// Begins a value that has others within it.
+    #[inline]
     fn open(self, head: impl Hash) -> Result<Compound> {
         Ok(Compound { inner: self.descend()?, state: hash(head), key: 0 })
     }
@@ -85,11 +86,14 @@ impl Digest {
 }
 
 impl Compound {
+    #[inline]
     fn add_field<T: Serialize + ?Sized>(&mut self, name: &str, value: &T) -> Result<()> {
-        self.state = hash((self.state, name, value.serialize(self.inner)?));
+        // The compiler computes the hash of the name.
+        self.state = hash((self.state ^ hash(name), value.serialize(self.inner)?));
         Ok(())
     }
 
+    #[inline]
     fn add_element<T: Serialize + ?Sized>(&mut self, value: &T) -> Result<()> {
         self.state = self.state.wrapping_add(value.serialize(self.inner)?);
         Ok(())
@@ -208,6 +212,7 @@ macro_rules! compounds {
             type Ok = u64;
             type Error = DigestError;
 
+            #[inline]
             fn $method<T: Serialize + ?Sized>(&mut self, $($name: Name,)? value: &T) -> Result<()> {
                 self.$add($($argument,)? value)
             }
