@@ -58,7 +58,7 @@ fn write_with_names<M: Durable<Record: Serialize + DeserializeOwned>>(
         Ok(())
     };
 
-    let mut result = Ok(());
+    let mut result: Result<(), &'static str> = Ok(());
     machine.checkpoint(&mut |record| result = result.and_then(|()| append(record)));
     result.map(|()| bytes)
 }
