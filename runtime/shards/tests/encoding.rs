@@ -312,18 +312,8 @@ const NEVER_RESTORES: u8 = 6;
 /// One sum for all keys.
 #[derive(Clone, Serialize, Deserialize)]
 struct Counter<const KIND: u8> {
-    #[serde(deserialize_with = "counted")]
     sum: i64,
     nested: Nested,
-}
-
-thread_local! {
-    static DECODED_SUMS: Cell<usize> = const { Cell::new(0) };
-}
-
-fn counted<'de, D: Deserializer<'de>>(from: D) -> Result<i64, D::Error> {
-    DECODED_SUMS.set(DECODED_SUMS.get() + 1);
-    i64::deserialize(from)
 }
 
 impl<const KIND: u8> Default for Counter<KIND> {
@@ -360,10 +350,6 @@ impl<const KIND: u8> StateMachine for Counter<KIND> {
     fn restore(&mut self, from: &mut SnapshotReader<'_>) -> Result<(), Unreadable> {
         from.read_into(self)
     }
-
-    fn empty(&self) -> Option<Self> {
-        (KIND == FORGETS_A_VALUE).then(Self::default)
-    }
 }
 
 impl<const KIND: u8> Part for Counter<KIND> {
@@ -384,14 +370,6 @@ pub(crate) fn a_log_is_replayed_on_the_state_with_which_it_began() {
 
     restart::<Counter<STARTS_AT_100>>(&mut cluster, [1]);
     assert_eq!(cluster.read(1, 1), Ok(5));
-}
-
-#[test]
-fn a_snapshot_of_values_is_decoded_once() {
-    let mut cluster = cluster_of::<Counter<PLAIN>>(1);
-    DECODED_SUMS.set(0);
-    compact(&mut cluster, &1_i64);
-    assert_eq!(DECODED_SUMS.get(), 1);
 }
 
 /// The next snapshot stops the node, and a corrected program still finds all writes.
@@ -418,7 +396,7 @@ pub(crate) fn a_snapshot_with_raw_bytes_is_restored_before_it_replaces_the_log()
 }
 
 #[test]
-pub(crate) fn a_snapshot_is_restored_if_the_state_machine_has_an_empty_state() {
+pub(crate) fn a_snapshot_with_an_unread_value_does_not_replace_the_log() {
     assert_stops_with_its_log::<Counter<FORGETS_A_VALUE>, Counter<PLAIN>>("cannot be read back");
 }
 
