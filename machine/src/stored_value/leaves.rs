@@ -11,7 +11,7 @@ use serde::de::{DeserializeSeed, Deserializer, MapAccess, SeqAccess, Visitor};
 
 use super::without_sign_of_zero;
 
-/// A hash of a scalar, or of the presence of a list or map, and of the keys that lead to it. Positions in lists are left
+/// A hash of a scalar, or of a list with its length, or of a map, and of the keys that lead to it. Positions in lists are left
 /// out, because each hash set has its own order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Leaf(u64);
@@ -74,6 +74,7 @@ enum Kind {
     Bytes = 6,
     List = 7,
     Map = 8,
+    Key = 9,
 }
 
 /// One step of the hash: the finalizer of `SplitMix64`.
@@ -156,21 +157,33 @@ impl<'de> Visitor<'de> for Walk<'_, 'de> {
     }
 
     fn visit_seq<A: SeqAccess<'de>>(mut self, mut elements: A) -> Result<Self::Value, A::Error> {
-        let path = self.report(Kind::List, 0);
-        let Self { field, found, .. } = self;
-        while elements.next_element_seed(Walk { path, field, found })?.is_some() {}
+        let path = mix(self.path, Kind::List as u64);
+        let mut length = 0;
+        while elements.next_element_seed(Walk { path, field: self.field, found: self.found })?.is_some() {
+            length += 1;
+        }
+
+        // Only this counts the nulls.
+        self.report(Kind::List, length);
         Ok(None)
     }
 
     fn visit_map<A: MapAccess<'de>>(mut self, mut entries: A) -> Result<Self::Value, A::Error> {
         let path = self.report(Kind::Map, 0);
-        let Self { field, found, .. } = self;
         loop {
             let mut key = 0_u64;
             let mut add = |leaf: Leaf, _| key = key.wrapping_add(leaf.0);
             let Some(name) = entries.next_key_seed(Walk::root(&mut add))? else { return Ok(None) };
 
-            entries.next_value_seed(Walk { path: mix(path, key), field: name.or(field), found })?;
+            // Only a string can be the name of a field. Any other key counts even if its value is null.
+            if name.is_none() {
+                self.report(Kind::Key, key);
+            }
+            entries.next_value_seed(Walk {
+                path: mix(path, key),
+                field: name.or(self.field),
+                found: self.found,
+            })?;
         }
     }
 }

@@ -20,16 +20,31 @@ enum Stored {
     Checksum(u64),
 }
 
-/// Adds a snapshot of the initial state to an entry with names, as far as `bytes_max` allows.
-pub(crate) fn add_to(entry: Bytes, parts: &[Bytes], bytes_max: usize) -> Bytes {
-    let try_add = |stored: Stored| {
-        let longer = with_initial_state(&entry, &postcard::to_allocvec(&stored).ok()?)?;
-        (longer.len() <= bytes_max).then_some(longer)
-    };
+/// The encoded forms of an initial state, the most exact one first.
+#[derive(Clone, Debug)]
+pub(crate) struct InitialState {
+    forms: Vec<Bytes>,
+    /// The limit for an entry with the state.
+    bytes_max: usize,
+}
 
-    let with_snapshot = try_add(Stored::Snapshot(parts.to_vec()));
-    let longer = with_snapshot.or_else(|| try_add(Stored::Checksum(checksum(parts).ok()?)));
-    longer.unwrap_or(entry)
+impl InitialState {
+    pub(crate) fn new(snapshot: &[Bytes], config: &quorate_raft::Config) -> Self {
+        let bytes_max = config.proposal_bytes_max.min(config.log_bytes_max / 2);
+
+        let mut forms = Vec::new();
+        if snapshot.iter().map(Bytes::len).sum::<usize>() <= bytes_max {
+            forms.push(Stored::Snapshot(snapshot.to_vec()));
+        }
+        forms.extend(checksum(snapshot).map(Stored::Checksum));
+        Self { forms: forms.iter().flat_map(postcard::to_allocvec).map(Bytes::from).collect(), bytes_max }
+    }
+
+    /// Adds the most exact form that fits to an entry with names.
+    pub(crate) fn add_to(&self, entry: Bytes) -> Bytes {
+        let mut longer = self.forms.iter().filter_map(|form| with_initial_state(&entry, form));
+        longer.find(|longer| longer.len() <= self.bytes_max).unwrap_or(entry)
+    }
 }
 
 /// Compares a state to which no command was applied with the one that the first command carries.

@@ -1,15 +1,17 @@
 //! A log is applied only to the initial state with which its cluster began.
+#![allow(clippy::disallowed_types, reason = "users store hash tables")]
 
 use std::{
     collections::{BTreeMap, HashSet},
     time::Duration,
 };
 
+use bytes::Bytes;
 use quorate_machine::NodeId;
 use quorate_quorum::Voters;
 use quorate_replica::{
-    Broken, Command, Config, Event, Failure, RaftConfig, Seen, SnapshotReader, SnapshotWriter, StateMachine,
-    Unreadable, read_state, replay,
+    Broken, Command, Config, Event, Failure, RaftConfig, Role, Seen, SnapshotReader, SnapshotWriter,
+    StateMachine, Unreadable, read_state, replay,
 };
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
@@ -112,6 +114,28 @@ pub(crate) fn an_initial_state_that_exceeds_an_entry_is_compared_by_its_checksum
 
     assert_eq!(restarted(&small, seats(1_000), seats(1_000)), Ok(1));
     assert_eq!(restarted(&small, seats(1_000), seats(999)), Err("its checksum differs".into()));
+    assert!(restarted(&small, vec![None::<u8>; 1_000], vec![None::<u8>; 999]).is_err());
+}
+
+/// Logs have such checksums, so they must not change.
+#[test]
+fn the_checksum_of_an_initial_state_is_stable() {
+    let mut small = config();
+    small.raft.proposal_bytes_max = 50;
+    let plan = (
+        Plan { seats: 1 },
+        -1,
+        0.5,
+        true,
+        BTreeMap::from([(7, Bytes::from("a long name"))]),
+        [None, Some('x')],
+    );
+    let mut node = Lab::start(small, hall(plan));
+    node.write(String::new());
+
+    let entry = node.disk().entries.back().unwrap().payload.data().unwrap();
+    let (_length, form, checksum): (u8, u8, u64) = postcard::from_bytes(&entry[11..]).unwrap();
+    assert_eq!((form, checksum), (1, 15_856_691_809_783_617_544));
 }
 
 #[test]
@@ -139,11 +163,14 @@ pub(crate) fn a_stopped_nodes_log_is_not_replayed_on_another_initial_state() {
     assert_eq!(replay(&mut hall(100), node.disk()), Ok(()));
 }
 
+fn config_of(id: NodeId) -> Config {
+    Config::new(RaftConfig::new(id, Voters::majority(MEMBERS).unwrap()))
+}
+
 fn cluster<S: StateMachine>(state: impl Fn(NodeId) -> S) -> quorate_machine::Lab<Node<S>> {
     let mut lab = founded(quorate_machine::Lab::new(), &MEMBERS);
     for id in MEMBERS {
-        let config = Config::new(RaftConfig::new(id, Voters::majority(MEMBERS).unwrap()));
-        lab.start(id, (config, state(id))).unwrap();
+        lab.start(id, (config_of(id), state(id))).unwrap();
     }
     lab.run(SECOND);
     lab
@@ -239,4 +266,44 @@ pub(crate) fn the_comparison_does_not_spoil_a_snapshot_that_is_being_written() {
     let snapshot = |(_, event)| if let Event::Snapshot { parts, .. } = event { Some(parts) } else { None };
     let parts = lab.take_events().into_iter().find_map(snapshot).unwrap();
     assert_eq!(read_state(&mut Slow::default(), &parts), Ok(()));
+}
+
+#[test]
+fn a_snapshot_that_outlasts_the_first_write_serves_the_next() {
+    let mut impatient = config();
+    impatient.give_up_after = Duration::from_millis((PIECES / 2).into());
+    impatient.raft.outcome_timeout = impatient.give_up_after;
+    let mut node = Lab::start(impatient, Slow::default());
+    node.disk();
+
+    let events = node.submit(Command::Write(()));
+    assert!(matches!(events[..], [Event::Failed { failure: Failure::Busy, .. }]), "{events:?}");
+    node.disk();
+    node.write(());
+}
+
+#[test]
+pub(crate) fn a_first_command_that_was_never_committed_does_not_count() {
+    let mut lab = cluster(|_| hall(100));
+    let start = |lab: &mut quorate_machine::Lab<_>, id| lab.start(id, (config_of(id), hall(100))).unwrap();
+    let leader = MEMBERS.into_iter().find(|id| lab.node(*id).unwrap().role() == Role::Leader).unwrap();
+    let followers = MEMBERS.into_iter().filter(|id| *id != leader);
+
+    for id in followers.clone() {
+        lab.crash(id);
+    }
+    lab.submit(leader, Command::Write("ann".into()));
+    lab.run(SECOND);
+    lab.crash(leader);
+    for id in followers {
+        start(&mut lab, id);
+    }
+    lab.run(SECOND * 2);
+    start(&mut lab, leader);
+    lab.run(SECOND * 2);
+
+    lab.submit(leader, Command::Write("ben".into()));
+    lab.run(SECOND);
+    let kinds: Vec<_> = lab.disk(leader).unwrap().entries.iter().filter_map(kind_of).collect();
+    assert_eq!(kinds, [EntryKind::NamesAndInitialState]);
 }

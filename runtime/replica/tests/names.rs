@@ -1,4 +1,5 @@
 //! Values with names: what is stored, and what another program makes of it.
+#![allow(clippy::disallowed_types, reason = "users store hash tables")]
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 
@@ -19,6 +20,8 @@ values! {
     struct Ship { parcel: u32 }
     struct ShipTo { parcel: i64, locker: Option<u32> }
     struct ShipWith { parcel: u32, labels: Option<Vec<String>> }
+    #[derive(Eq, Hash)] struct ParcelKey { parcel: u32 }
+    #[derive(Eq, Hash)] struct ShipKey { parcel: u32, locker: Option<u32> }
     struct Flattened<T> { user: u8, #[serde(flatten)] rest: T }
     enum Speed { #[default] Slow, #[serde(other)] Other }
     enum MoreSpeeds { Express, #[default] Slow }
@@ -78,6 +81,9 @@ pub(crate) fn a_type_that_would_drop_or_change_a_value_fails_with_its_field() {
     assert_names(restored::<Ship>(ShipWith { parcel: 1, labels: Some(Vec::new()) }), r#"the field "labels""#);
     assert_names(restored::<Ship>(ShipTo { parcel: -1, locker: None }), r#"the field "parcel""#);
 
+    let by_key = HashMap::from([(ShipKey { parcel: 1, locker: Some(0) }, ())]);
+    assert_names(restored::<HashMap<ParcelKey, ()>>(by_key), "would drop or change");
+
     assert_names(restored::<f32>(0.1_f64), "would drop or change a value");
     assert_names(restored::<Speed>(MoreSpeeds::Express), "would drop or change a value");
     assert_names(restored::<HashSet<u8>>(vec![7_u8, 7]), "would drop or change a value");
@@ -122,6 +128,11 @@ pub(crate) fn a_command_that_is_too_deep_is_rejected() {
     // The struct and its list are a level each.
     assert!(cause_of_rejection(nested(129)).contains("256 levels"));
     assert_eq!(restored(nested(128)), Ok(nested(128)));
+
+    // A node that does not know its encoding yet must not try positions, which have no limit.
+    let mut node = Lab::start_by_position(config(), Register(Nested::default()));
+    let events = node.submit(Command::Write(nested(129)));
+    assert!(matches!(events[..], [Event::Failed { failure: Failure::NotReadable { .. }, .. }]), "{events:?}");
 }
 
 #[test]
@@ -131,6 +142,7 @@ fn a_number_may_lose_its_sign_only_if_it_is_zero() {
 }
 
 /// Its state can hold what its commands cannot.
+#[expect(clippy::option_option, reason = "names cannot store it")]
 struct Cleared(Option<Option<u8>>);
 
 impl StateMachine for Cleared {

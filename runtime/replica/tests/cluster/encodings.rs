@@ -35,10 +35,8 @@ pub(crate) fn initial_state_comes_first<S: Subject + 'static>(
         let Some(raft) = view.node(step.node).and_then(Node::machine).map(raft) else { return Ok(()) };
         has_snapshots |= raft.status().snapshot.index > Index::ZERO;
 
-        let committed = raft.entries().take_while(|(index, _)| *index <= raft.status().committed);
-        if !has_snapshots
-            && committed.filter_map(|(_, entry)| kind_of(entry)).next() == Some(EntryKind::Names)
-        {
+        let mut committed = raft.entries().take_while(|(index, _)| *index <= raft.status().committed);
+        if !has_snapshots && committed.find_map(|(_, entry)| kind_of(entry)) == Some(EntryKind::Names) {
             return Err(format!("{} has committed a first command without it", step.node));
         }
         Ok(())

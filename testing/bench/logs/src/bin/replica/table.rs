@@ -128,6 +128,10 @@ impl Figures {
 
     fn cells(&self, decimals: usize) -> String {
         let Self { names, positions, openraft } = self;
-        format!("{names:.decimals$} | {positions:.decimals$} | {openraft:.decimals$} ({:.2}× and {:.2}×)", openraft / names, openraft / positions)
+        format!(
+            "{names:.decimals$} | {positions:.decimals$} | {openraft:.decimals$} ({:.2}× and {:.2}×)",
+            openraft / names,
+            openraft / positions
+        )
     }
 }
