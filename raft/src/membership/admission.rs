@@ -87,6 +87,7 @@ impl RaftNode {
         }
     }
 
+    #[cold]
     pub(crate) fn on_identity_durable(&mut self, now: Time, out: &mut Out) {
         self.admission.on_durable(now);
         self.record_identity(out);
