@@ -129,22 +129,31 @@ impl Log {
         &mut self,
         now: Time,
         from: NodeId,
-        envelope: &Envelope,
+        envelope: Envelope,
+        body: &Body,
         out: &mut OutboxOf<Self>,
     ) -> bool {
-        let admits = self.admission.on_other(now, from, envelope).is_ok();
+        if self.is_guess(&envelope, body) {
+            self.on_guess(now, from, body, out);
+            return false;
+        }
+
+        let admits = self.admission.on_other(now, from, &envelope).is_ok();
         if !admits {
             self.counters.strangers += 1;
             send_hello(from, self.admission.take_objection(now), out);
         }
         self.record_identity(now, out);
+
+        if !admits && matches!(body, Body::Probe { .. }) {
+            self.report_identity(from, out); // the change may want to add this WAL
+        }
         admits
     }
 
     /// Whether the sender may have wrongly guessed this node's WAL. A WAL with the id zero asks for no identity, so it
     /// addresses a joining node or a contact under the id zero.
-    #[inline]
-    pub(crate) fn is_guess(&self, envelope: &Envelope, body: &Body) -> bool {
+    fn is_guess(&self, envelope: &Envelope, body: &Body) -> bool {
         let is_for_any_node = matches!(
             body,
             Body::Probe { .. } | Body::Fetch { .. } | Body::FetchWithRanges { .. } | Body::Fetched { .. }
@@ -153,8 +162,7 @@ impl Log {
     }
 
     /// Drops the message, and tells a requester which WAL to ask. A guess does not show that this node had another WAL.
-    #[cold]
-    pub(crate) fn on_guess(&mut self, now: Time, from: NodeId, body: &Body, out: &mut OutboxOf<Self>) {
+    fn on_guess(&mut self, now: Time, from: NodeId, body: &Body, out: &mut OutboxOf<Self>) {
         self.counters.strangers += 1;
         self.admission.note_sender(now, from, &Envelope::ZERO, Standing::Unknown);
         self.record_identity(now, out);
