@@ -1,6 +1,6 @@
 //! `quorate dump`, `restore` and `rescue`.
 
-use std::fs;
+use std::{fs, path::Path};
 
 use crate::{
     common::{Nodes, assert_contains, content, free_ports, output, stderr, stdout},
@@ -92,14 +92,8 @@ const FRAME_HEADER_BYTES: usize = 28;
 /// The bytes after the last frame, read as a frame's length.
 const PADDING: u32 = 0xA5A5_A5A5;
 
-#[test]
-fn a_rescue_reports_a_torn_tail_and_changes_nothing() {
-    let nodes = killed_node();
-    let data = nodes.data(1);
-    let file = nodes.folder.path().join("rescued");
-    let rescue = || output(&["rescue", data.to_str().unwrap(), file.to_str().unwrap()]);
-    assert_eq!(stderr(&rescue()), "");
-
+/// Writes four bytes after the last frame, and returns their offset.
+fn tear_tail(data: &Path) -> usize {
     let wal = data.join("journal-0");
     let mut bytes = fs::read(&wal).unwrap();
 
@@ -115,7 +109,35 @@ fn a_rescue_reports_a_torn_tail_and_changes_nothing() {
 
     bytes[intact..][..4].copy_from_slice(b"torn");
     fs::write(&wal, bytes).unwrap();
+    intact
+}
 
+#[test]
+fn a_node_warns_of_a_torn_tail_but_not_of_an_intact_one() {
+    const WARNING: &str = "dropped a torn tail of the write-ahead log";
+    let mut nodes = killed_node();
+    tear_tail(&nodes.data(1));
+    nodes.restart(1);
+    nodes.running(1).wait_for(WARNING);
+    nodes.leader();
+    assert_eq!(nodes.client(1).call(&["GET", "a"]).as_deref(), Some("1"));
+    nodes.running(1).stop();
+
+    nodes.restart(1);
+    nodes.running(1).stop();
+    let log = nodes.running(1).output();
+    assert!(!log.contains(WARNING), "{log}");
+}
+
+#[test]
+fn a_rescue_reports_a_torn_tail_and_changes_nothing() {
+    let nodes = killed_node();
+    let data = nodes.data(1);
+    let file = nodes.folder.path().join("rescued");
+    let rescue = || output(&["rescue", data.to_str().unwrap(), file.to_str().unwrap()]);
+    assert_eq!(stderr(&rescue()), "");
+
+    let intact = tear_tail(&data);
     let before = content(&data);
     let rescued = rescue();
     assert!(content(&data) == before, "the data directory has changed");
