@@ -1,6 +1,6 @@
 //! `quorate cluster`: a local cluster, with one process per node.
 
-use std::{collections::BTreeMap, path::PathBuf, process::ExitCode, time::Duration};
+use std::{collections::BTreeMap, fs, io, path::PathBuf, process::ExitCode, time::Duration};
 
 use clap::Args;
 use tokio::{
@@ -46,10 +46,16 @@ pub(crate) struct Options {
 const START_TIMEOUT: Duration = Duration::from_secs(60);
 const STOP_TIMEOUT: Duration = Duration::from_secs(15);
 
+/// This file is in the data directory from before the first node starts until the new cluster has been requested.
+const FIRST_START: &str = "FIRST-START";
+
 pub(crate) async fn run(options: Options) -> Result<ExitCode, Problem> {
     let layout = Layout { nodes: options.nodes, port: options.port, data: options.data };
     let found = process::nodes_in(&layout.data);
-    check_members(&layout, &found)?;
+    let is_first_start = is_first_start(&layout, &found);
+    if !is_first_start {
+        check_members(&layout, &found)?;
+    }
     layout.check_ports()?;
     terminal::detach(); // Ctrl-C must work even if the output is blocked
 
@@ -57,13 +63,15 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode, Problem> {
     let mut interrupt = platform::ctrl_c().map_err(failed)?;
     let mut terminate = platform::terminate().map_err(failed)?;
 
+    if is_first_start {
+        begin_first_start(&layout).map_err(|error| Problem::new(error).in_file(&layout.data))?;
+    }
+
     let mut cluster = Cluster::start(layout)?;
     let running = async {
         cluster.wait_until_ready().await?;
-        // A directory that was there before may be the empty mount point of a disk that has the data.
-        if found.is_empty() {
-            init::request(&cluster.layout.client(1).to_string(), &Credentials::default(), START_TIMEOUT)
-                .await?;
+        if is_first_start {
+            complete_first_start(&cluster.layout).await?;
         }
 
         cluster.print_instructions();
@@ -80,10 +88,36 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode, Problem> {
     outcome
 }
 
+/// Whether no node has run yet, or only in a first start that was interrupted. Any other directory of a node may be the
+/// empty mount point of a disk that has the data.
+fn is_first_start(layout: &Layout, found: &[u16]) -> bool {
+    let is_interrupted = layout.data.join(FIRST_START).exists();
+    found.is_empty() || (is_interrupted && found.iter().all(|id| *id <= layout.nodes))
+}
+
+fn begin_first_start(layout: &Layout) -> io::Result<()> {
+    fs::create_dir_all(&layout.data)?;
+    fs::write(layout.data.join(FIRST_START), "")
+}
+
+async fn complete_first_start(layout: &Layout) -> Result<(), Problem> {
+    let requested =
+        init::request(&layout.client(1).to_string(), &Credentials::default(), START_TIMEOUT).await;
+    if let Err(problem) = requested {
+        // An interrupted start may have made its request.
+        if !problem.message().starts_with(init::EXISTS) {
+            return Err(problem);
+        }
+    }
+
+    let file = layout.data.join(FIRST_START);
+    fs::remove_file(&file).map_err(|error| Problem::new(error).in_file(&file))
+}
+
 /// Rejects a number of nodes that differs from the one in the data directory, because that would start a
 /// different cluster on the same data.
 fn check_members(layout: &Layout, found: &[u16]) -> Result<(), Problem> {
-    if found.is_empty() || found == layout.ids().collect::<Vec<_>>() {
+    if found == layout.ids().collect::<Vec<_>>() {
         return Ok(());
     }
 

@@ -39,6 +39,9 @@ pub(crate) struct Options {
     access: Access,
 }
 
+/// How the error begins if the node belongs to a cluster, or has heard from one.
+pub(crate) const EXISTS: &str = "the cluster exists already";
+
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// A first start with all members takes less time, so no reason is printed before this.
 const QUIET_FOR: Duration = Duration::from_secs(1);
@@ -112,9 +115,7 @@ async fn wait_until_it_serves(connection: &mut Connection) -> Result<(), Problem
 
         let message = match info.waiting {
             Some(waiting) if !is_first_start(&waiting) => {
-                return Err(
-                    Problem::new("the cluster exists already; no new one was created").hint(waiting.message)
-                );
+                return Err(Problem::new(format!("{EXISTS}; no new one was created")).hint(waiting.message));
             }
             Some(waiting) => waiting.message,
             None => "the new cluster is electing its leader".to_owned(),

@@ -1,6 +1,7 @@
 //! `quorate serve` and `quorate cluster` under a service manager.
 
 use std::{
+    fs,
     io::{Read as _, Write as _},
     os::{
         fd::OwnedFd,
@@ -9,9 +10,14 @@ use std::{
     process::{Command, Stdio},
 };
 
+use quorate_sim::harness;
+
 use crate::{
-    command::set,
-    common::{Process, TIMEOUT, free_ports, init, quorate, serve_single},
+    command::{cluster, set},
+    common::{
+        Client, Process, TIMEOUT, assert_contains, eventually, free_ports, init, output_of, quorate,
+        serve_single, stderr,
+    },
     serve::arguments_without_majority,
 };
 
@@ -44,6 +50,31 @@ fn a_cluster_with_blocked_outputs_serves_and_stops() {
     let command =
         quorate(&["cluster", "--port", &port.to_string(), "--data", folder.path().to_str().unwrap()]);
     assert_serves_and_stops_with_full_outputs(command, port, || {});
+}
+
+#[test]
+fn a_cluster_completes_an_interrupted_first_start() {
+    let folder = tempfile::tempdir().unwrap();
+    let data = folder.path().join("data");
+    let port = free_ports(3);
+
+    // The nodes create their directories, and then cannot write to a file.
+    let mut limited = harness::command("sh");
+    limited.args(["-c", "trap '' XFSZ && ulimit -f 0 && exec \"$@\"", "sh", env!("CARGO_BIN_EXE_quorate")]);
+    limited.args(["cluster", "--port", &port.to_string(), "--data"]).arg(&data);
+    assert_contains(&stderr(&output_of(limited)), "during startup");
+
+    let mut running = cluster(folder.path(), port);
+    set(port, "a");
+    running.stop();
+
+    // A start can also be interrupted just after its request.
+    let marker = data.join("FIRST-START");
+    assert!(!marker.exists());
+    fs::write(&marker, "").unwrap();
+    let _running = cluster(folder.path(), port);
+    eventually("a read", || Client::open(port)?.call(&["GET", "a"]).filter(|value| value == "1"));
+    assert!(!marker.exists());
 }
 
 fn assert_serves_and_stops_with_full_outputs(mut command: Command, port: u16, after_start: impl FnOnce()) {
