@@ -1,7 +1,7 @@
 """The rolling upgrade of a cluster on Raft.
 
 In each mixed cluster, nodes of both versions lead and are killed. Each version catches up from a snapshot of the other.
-After the upgrade, a disk is lost and replaced.
+The replacement of a disk is rejected until the upgrade is complete. Then a disk is lost and replaced.
 """
 
 import shutil
@@ -47,6 +47,10 @@ class Replicated(Cluster):
     def replace_disk(self, node: int, version: Path) -> bool:
         """Makes the operator's request for a node that runs with an empty directory. Returns whether it has succeeded."""
 
+    @abstractmethod
+    def replace_own_disk(self, leader: int) -> str:
+        """Makes that request for the leader, whose disk is not lost. Returns the reply."""
+
     def upgrade_each_node(self, old: Path, new: Path) -> None:
         versions = dict.fromkeys(NODES, old)
         for node in NODES:
@@ -82,6 +86,9 @@ class Replicated(Cluster):
         have_led: set[Path] = set()
         while have_led != set(versions.values()):
             leader = self.wait_for_writes_under_one_leader()
+            if versions[leader] != old and old in versions.values():
+                self.wait_for("the rejection of a replacement", self.rejects_replacement, leader)
+
             self.kill(leader)
             self.wait_for_writes(NODES - {leader})
 
@@ -91,6 +98,9 @@ class Replicated(Cluster):
             self.start(leader, versions[leader])
 
         self.wait_for_writes(NODES)
+
+    def rejects_replacement(self, leader: int) -> bool:
+        return "finish the rolling upgrade" in self.replace_own_disk(leader)
 
     def wait_for_writes_under_one_leader(self) -> int:
         """Returns the leader."""

@@ -128,6 +128,11 @@ class Service(Replicated):
             return True
         return False
 
+    def replace_own_disk(self, leader: int) -> str:
+        with self.connect(leader) as connection:
+            _, text = connection.send("POST", f"/members/{leader}/replace-disk", f"127.0.0.1:{self.peer_ports[leader]}")
+        return text
+
     def start_load(self) -> None:
         for client in self.clients:
             self.add_load(functools.partial(self.write_and_read, client))

@@ -66,6 +66,12 @@ class Store(Replicated):
         clients = [f"--client={port}" for port in self.client_ports.values()]
         return subprocess.run([*command, *clients], stdout=subprocess.DEVNULL, timeout=TIMEOUT_SECONDS, check=False).returncode == 0
 
+    def replace_own_disk(self, leader: int) -> str:
+        try:
+            return self.call(leader, f"QUORATE MEMBERS REPLACE-DISK {leader} 127.0.0.1:{self.peer_ports[leader]}")
+        except OSError as error:
+            return str(error)
+
     def start_load(self) -> None:
         for node in NODES:
             for _ in range(CLIENTS_PER_NODE):

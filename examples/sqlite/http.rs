@@ -134,9 +134,11 @@ impl From<Error> for HttpError {
             | Error::Waiting(_)
             | Error::Stopped => StatusCode::SERVICE_UNAVAILABLE,
             Error::Expired => StatusCode::GONE,
-            Error::Refused(_) | Error::AskLeader | Error::OtherCluster { .. } | Error::OtherRole { .. } => {
-                StatusCode::CONFLICT
-            }
+            Error::Refused(_)
+            | Error::AskLeader
+            | Error::OtherCluster { .. }
+            | Error::OtherRole { .. }
+            | Error::NotUpgraded { .. } => StatusCode::CONFLICT,
             Error::NotEncoded | _ => StatusCode::INTERNAL_SERVER_ERROR,
         };
         Self(status, error.into())

@@ -156,9 +156,10 @@ impl IntoResponse for HttpError {
             | Error::Busy
             | Error::Stopped => StatusCode::SERVICE_UNAVAILABLE,
             Error::Unknown | Error::TransferTimedOut => StatusCode::GATEWAY_TIMEOUT,
-            Error::NeededForQuorum { .. } | Error::OtherRole { .. } | Error::Refused(_) => {
-                StatusCode::CONFLICT
-            }
+            Error::NeededForQuorum { .. }
+            | Error::OtherRole { .. }
+            | Error::NotUpgraded { .. }
+            | Error::Refused(_) => StatusCode::CONFLICT,
             Error::Expired => StatusCode::GONE,
             Error::TooLarge { .. } => StatusCode::PAYLOAD_TOO_LARGE,
             Error::NotEncoded | _ => StatusCode::INTERNAL_SERVER_ERROR,

@@ -8,12 +8,12 @@ use bytes::Bytes;
 use quorate_host::Address;
 use quorate_machine::NodeId;
 use quorate_raft::{Members, Role};
-use quorate_replica::{Change, Member, MemberRole};
+use quorate_replica::{Change, Member, MemberRole, checks};
 use tokio::sync::oneshot;
 
 use super::{STOPPED, Shared, admin};
 use crate::{
-    core::{Command, Core},
+    core::{Command, Core, Failure},
     number,
     reply::Reply,
 };
@@ -85,10 +85,7 @@ pub(super) async fn answer(shared: &Shared, request: Request) -> Reply {
         Request::Add(id, address) => change(shared, Some((id, address)), None).await,
         Request::Remove(id) => change(shared, None, Some(id)).await,
         Request::Replace(id, new, address) => change(shared, Some((new, address)), Some(id)).await,
-        Request::ReplaceDisk(id, address) => match check_address(shared, &address) {
-            Ok(()) => admin::answer(shared, Command::ReplaceDisk(id, address.to_string().into())).await,
-            Err(rejection) => rejection,
-        },
+        Request::ReplaceDisk(id, address) => replace_disk(shared, id, &address).await,
         Request::Admin(command) => admin::answer(shared, command).await,
     }
 }
@@ -97,6 +94,28 @@ pub(super) async fn answer(shared: &Shared, request: Request) -> Reply {
 fn check_address(shared: &Shared, address: &Address) -> Result<(), Reply> {
     let Some(address) = address.to_socket() else { return Ok(()) };
     shared.known.network.check(address).map_err(|error| Reply::Error(format!("ERR {error}").into()))
+}
+
+/// Returns the error line if a member could not follow the change before its upgrade.
+async fn check_upgraded(shared: &Shared, change: Change) -> Result<(), Reply> {
+    let peers = shared.handle.peers_of_earlier_release();
+    let check =
+        shared.handle.inspect(move |core, _| checks::check_upgraded(&change, core.raft().members(), &peers));
+    let outcome = check.await.map_err(|_| Reply::error(STOPPED))?;
+    outcome.map_err(|failure| Reply::Error(Failure::Members(failure).to_string().into()))
+}
+
+async fn replace_disk(shared: &Shared, id: NodeId, address: &Address) -> Reply {
+    if let Err(rejection) = check_address(shared, address) {
+        return rejection;
+    }
+
+    let address = Bytes::from(address.to_string());
+    let steps = Change { add: vec![(id, address.clone())], remove: vec![id] };
+    if let Err(rejection) = check_upgraded(shared, steps).await {
+        return rejection;
+    }
+    admin::answer(shared, Command::ReplaceDisk(id, address)).await
 }
 
 /// Replies as soon as the change has begun. Getting the log to a new member can take long.
@@ -130,6 +149,10 @@ async fn change(shared: &Shared, add: Option<(NodeId, Address)>, remove: Option<
 
     let add = add.map(|(id, address)| (id, address.to_string().into()));
     let change = Change { add: add.into_iter().collect(), remove: remove.into_iter().collect() };
+    if let Err(rejection) = check_upgraded(shared, change.clone()).await {
+        return rejection;
+    }
+
     let (outcome, outcome_receiver) = oneshot::channel();
     let entered =
         shared.handle.enter(|desk, commands| desk.submit(Command::Change(change), outcome, commands)).await;
