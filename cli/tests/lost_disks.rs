@@ -230,7 +230,7 @@ fn a_corrupt_directory_stops_its_node_and_is_kept_out_after_its_replacement() {
     fs::rename(corrupt, nodes.data(3)).unwrap();
     nodes.restart(3);
     nodes.running(3).wait_for("the cluster knows this node with another data directory");
-    assert_down(&nodes, 3, "the command had no effect"); // it may have learned of its removal by now
+    assert_down(&nodes, 3, "the cluster knows this node with another data directory");
 
     restart_with_directory(&mut nodes, 3, new);
     assert_kept(&mut nodes.client(3), "before");

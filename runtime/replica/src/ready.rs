@@ -115,10 +115,11 @@ impl<S: Replicated, Q: Query<S::State>> Protocol<S, Q> {
     }
 
     fn known_leader(&self) -> Result<NodeId, NotReady> {
-        match self.raft.status().leader {
-            Some(leader) => Ok(leader),
-            None if self.raft.knows_own_removal() => Err(NotReady::NotAMember),
-            None => Err(self.raft.waiting().map_or(NotReady::NoLeader, NotReady::Waiting)),
+        match (self.raft.status().leader, self.raft.waiting()) {
+            (Some(leader), _) => Ok(leader),
+            (None, Some(waiting)) => Err(NotReady::Waiting(waiting)),
+            (None, None) if self.raft.knows_own_removal() => Err(NotReady::NotAMember),
+            (None, None) => Err(NotReady::NoLeader),
         }
     }
 

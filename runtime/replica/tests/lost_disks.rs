@@ -287,3 +287,25 @@ fn no_wal_is_named_while_a_member_that_stays_runs_an_earlier_release() {
     assert_eq!(check(&[4], &[3], 3), Ok(()), "the replacement of that member");
     assert_eq!(check(&[4], &[], 5), Ok(()), "a peer that is no member");
 }
+
+#[test]
+pub(crate) fn a_replaced_wal_names_the_remedy_even_after_it_has_learned_of_its_removal() {
+    let (mut lab, leader, lost) = running();
+    let replaced = lab.disk(lost).unwrap().clone();
+    restart_empty(&mut lab, lost);
+    assert_eq!(failure(&mut lab, leader, replace(lost)), None);
+
+    lab.replace_disk(lost, replaced);
+    start(&mut lab, lost);
+    lab.run(10 * SECOND);
+    assert!(lab.node(lost).unwrap().raft().knows_own_removal());
+
+    let read = Command::Read(ReadNumber(|texts: &Texts| texts.count));
+    let change = Command::Change(Change { add: Vec::new(), remove: vec![leader] });
+    for command in [Command::Write("b".into()), read, change] {
+        assert_eq!(failure(&mut lab, lost, command), Some(Failure::Waiting(Waiting::Replacement)));
+    }
+
+    let not_ready = Failure::NotReady(NotReady::Waiting(Waiting::Replacement));
+    assert_eq!(failure(&mut lab, lost, Command::CheckReady), Some(not_ready));
+}
