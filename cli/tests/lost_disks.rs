@@ -6,6 +6,7 @@
     reason = "clients of their own threads, against real processes"
 )]
 
+mod elections;
 mod export;
 mod load;
 mod random;

@@ -593,9 +593,17 @@ fn add_with_views(views: &[(u64, bool, bool)]) -> Output {
             "node=2 leads=0 leader=1 term=1 changed-at={changed_at} settled={settled} log=9\n{added}"
         );
         // The first connection also gets the request to add the node.
-        replies.push(format!("${}\r\n{view}\r\n+OK\r\n", view.len()));
+        replies.push(bulk(&view) + "+OK\r\n");
     }
+    output(&["member", "add", "4", "d:1", "--client", &reply_in_turn(replies)])
+}
 
+pub(crate) fn bulk(text: &str) -> String {
+    format!("${}\r\n{text}\r\n", text.len())
+}
+
+/// Starts a server that sends the next of these replies to each connection, and returns its address.
+pub(crate) fn reply_in_turn(replies: Vec<String>) -> String {
     let listener = TcpListener::bind(("127.0.0.1", 0)).unwrap();
     let address = listener.local_addr().unwrap().to_string();
     thread::spawn(move || {
@@ -606,7 +614,7 @@ fn add_with_views(views: &[(u64, bool, bool)]) -> Output {
             let _ = io::copy(&mut client, &mut io::sink());
         }
     });
-    output(&["member", "add", "4", "d:1", "--client", &address])
+    address
 }
 
 #[test]

@@ -43,15 +43,26 @@ async fn replace(cluster: &Cluster, id: u64, address: String) -> Result<View, Pr
 /// Returns the leader's view once the node is removed, and its addition has begun.
 async fn begin(cluster: &Cluster, change: &Change) -> Result<View, Problem> {
     let give_up_at = Instant::now() + BEGIN_TIMEOUT;
+    let mut may_have_removed = false;
     loop {
-        let mut leader = cluster.leader().await?;
-        match leader.change(&change.words).await {
-            Ok(()) => return leader.fetch_view().await,
+        match request(cluster, change).await {
+            Ok(view) => return Ok(view),
+            // The problem may have a hint of its own.
+            Err(ChangeError::Rejected(problem)) if may_have_removed => {
+                return Err(problem.append(format_args!("; {REPEAT}")));
+            }
             Err(ChangeError::Rejected(problem)) => return Err(problem),
             Err(ChangeError::Transient(reason)) if Instant::now() >= give_up_at => {
                 return Err(Problem::new(reason).hint(REPEAT));
             }
-            Err(ChangeError::Transient(_)) => sleep(POLL_INTERVAL).await,
+            Err(ChangeError::Transient(_)) => may_have_removed = true,
         }
+        sleep(POLL_INTERVAL).await;
     }
+}
+
+async fn request(cluster: &Cluster, change: &Change) -> Result<View, ChangeError> {
+    let mut leader = cluster.leader().await.map_err(ChangeError::Rejected)?;
+    leader.change(&change.words).await?;
+    leader.fetch_view().await.map_err(|problem| ChangeError::Transient(problem.message().to_owned()))
 }
