@@ -17,8 +17,10 @@ impl Spec {
             }
         }
 
-        let before = node.stage.replace((identity.stage, identity.cluster));
-        if let Some((stage, cluster)) = before.filter(|_| step.kind != StepKind::Started) {
+        if step.kind == StepKind::Started {
+            node.stage = None; // a crash may have lost the latest stage
+        }
+        if let Some((stage, cluster)) = node.stage.replace((identity.stage, identity.cluster)) {
             rule("a WAL withdraws only a request", identity.stage >= stage || stage == Stage::Requested)?;
             rule("a WAL pledges once", stage < Stage::Pledged || identity.cluster == cluster)?;
             if stage < Stage::Pledged && !identity.initial.is_empty() {
