@@ -135,7 +135,7 @@ pub fn an_initial_member_with_a_snapshot_ignores_another_list() {
     }
 }
 
-/// Each of two joining nodes is the other one's contact. They are no quorum.
+/// Each of two joining nodes is the other one's contact. They do not form a quorum.
 #[test]
 pub fn contacts_confirm_no_read() {
     for list in [&[5][..], &[4, 5]] {

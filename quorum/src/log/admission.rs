@@ -460,7 +460,7 @@ impl Admission {
     }
 
     /// What this node waits for, if it has no leader. An admitted one `has_lost_majority` if the voters that have not
-    /// [lost their WALs](Self::has_lost_wal) are no quorum.
+    /// [lost their WALs](Self::has_lost_wal) cannot form a quorum.
     pub fn waiting(&self, now: Time, has_lost_majority: bool) -> Option<Waiting> {
         match self.identity.stage {
             Stage::Empty | Stage::Requested => {

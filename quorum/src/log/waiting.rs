@@ -35,7 +35,7 @@ pub enum Waiting {
     Replacement,
     /// This node has an empty WAL, but its cluster exists, and has no membership change that could add it.
     Excluded,
-    /// So many voters run without their WALs that the others are no quorum.
+    /// So many voters run without their WALs that the others cannot form a quorum.
     LostMajority,
     /// This node has no leader, and receives messages from another cluster than that of its WAL.
     #[non_exhaustive]
