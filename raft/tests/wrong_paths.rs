@@ -7,7 +7,7 @@ use quorate_raft::{
 };
 
 use crate::node::{
-    A, B, C, MILLI, SECOND, builder, cluster, create, listing, node, outcome, proposals, rejection,
+    A, B, C, D, MILLI, SECOND, add, builder, cluster, create, listing, node, outcome, proposals, rejection,
     remove_and_add, swap_disk, upgraded_cluster, wipe, writes,
 };
 
@@ -238,6 +238,33 @@ fn an_image_with_an_empty_snapshot_is_an_empty_wal() {
     swap_disk(&mut lab, C, Image { snapshot, ..Image::default() });
     lab.start(B, builder(B)).unwrap();
     assert!(!writes(&mut lab, B, "y"));
+}
+
+/// `B` has missed the replacement of `C`, and asks the lost WAL for its vote.
+#[test]
+pub(crate) fn an_outdated_peer_does_not_make_a_member_report_its_replacement() {
+    for mut lab in both_kinds() {
+        for id in [D, NodeId(5)] {
+            lab.start(id, listing(id, &[A])).unwrap();
+            lab.submit(A, Command::ChangeMembership(vec![add(id)]));
+            lab.run(2 * SECOND);
+        }
+        lab.crash(B);
+        wipe(&mut lab, C);
+        lab.run(2 * SECOND);
+        remove_and_add(&mut lab, A, C);
+
+        for id in [A, D, NodeId(5)] {
+            lab.crash(id);
+        }
+        lab.start(B, builder(B)).unwrap();
+        lab.run(10 * SECOND);
+        assert_eq!([B, C].map(|id| node(&lab, id).waiting()), [None; 2]);
+
+        lab.start(A, builder(A)).unwrap();
+        lab.run(2 * SECOND);
+        assert!(writes(&mut lab, C, "x"));
+    }
 }
 
 #[test]

@@ -99,10 +99,16 @@ impl RaftNode {
         &mut self,
         now: Time,
         from: NodeId,
-        envelope: &Envelope,
+        message: &Message,
         out: &mut Out,
     ) -> bool {
-        let reason = match self.admission.on_other(now, from, envelope) {
+        if self.is_from_outdated_peer(message) {
+            self.counters.strangers += 1;
+            self.ignore(from, IgnoreReason::ForOtherWal);
+            return false;
+        }
+
+        let reason = match self.admission.on_other(now, from, &message.envelope) {
             Ok(()) => {
                 self.record_identity(out);
                 return true;
@@ -116,6 +122,19 @@ impl RaftNode {
         self.ignore(from, reason);
         send_hello(from, self.admission.take_objection(now), out);
         false
+    }
+
+    /// Whether this WAL is a member, and the sender's log is less up to date (§5.4.1). The WAL that such a sender
+    /// addresses is an earlier one, so its message does not show that this one has been replaced.
+    fn is_from_outdated_peer(&self, message: &Message) -> bool {
+        let own = self.log.last();
+        let is_behind = if let Body::PreVote { last } | Body::Vote { last } = message.body {
+            last < own
+        } else {
+            message.term < own.term
+        };
+        let is_same_cluster = message.envelope.cluster == self.identity().cluster;
+        is_behind && is_same_cluster && self.members().contains(self.admission.own())
     }
 
     #[cold]
