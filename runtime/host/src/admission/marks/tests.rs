@@ -93,6 +93,25 @@ fn neither_records_nor_restarts_admit_an_old_copy() {
     assert_eq!(copy.marks.witness(), Some(witness.id));
 }
 
+/// No peer can tell such a copy from a restart, whose recovery also makes an unsynced record durable.
+#[test]
+fn a_copy_supersedes_its_running_original_only_with_a_record_that_the_original_has_not_synced() {
+    for (unsynced, verdict) in [(0, None), (1, Some(Trust::OwnIsOldCopy))] {
+        let mut node = Node::new(1);
+        let peer = Node::new(2);
+        node.write(10);
+        meet(&node, &peer);
+
+        let copy = Marks::open(Files::new(&node.folder), node.id, node.folder.id());
+        copy.start(node.records + unsynced, [peer.id]);
+        let report = copy.report_to(peer.id);
+        assert_eq!(peer.marks.compare(node.id, node.folder.id(), &report), None);
+        peer.marks.record(node.id, node.folder.id(), &report);
+
+        assert_eq!(node.receive(&peer), verdict);
+    }
+}
+
 #[test]
 fn a_replaced_directory_starts_afresh_and_nothing_grows() {
     let (copy, witness) = old_copy_and_witness();
