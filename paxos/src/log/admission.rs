@@ -55,7 +55,9 @@ impl Log {
         if self.leader.is_some() {
             return None;
         }
-        if self.named(self.config.id).is_some_and(|named| named != self.admission.own()) {
+        // A new WAL that catches up passes through the epochs that name its predecessor.
+        let is_catching_up = self.download.is_source_busy(self.clock.latest());
+        if !is_catching_up && self.named(self.config.id).is_some_and(|named| named != self.admission.own()) {
             return Some(Waiting::Replacement);
         }
 
@@ -130,11 +132,18 @@ impl Log {
         now: Time,
         from: NodeId,
         envelope: Envelope,
+        epoch: Index,
         body: &Body,
         out: &mut OutboxOf<Self>,
     ) -> bool {
         if self.is_guess(&envelope, body) {
             self.on_guess(now, from, body, out);
+            return false;
+        }
+
+        // A peer in an earlier epoch addresses an earlier WAL. That does not show that this one has been replaced.
+        if epoch < self.epoch() && envelope.cluster == self.identity().cluster {
+            self.counters.strangers += 1;
             return false;
         }
 

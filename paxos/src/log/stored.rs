@@ -24,15 +24,16 @@ use quorate_machine::{NodeId, OutboxOf, Seed};
 
 use super::{
     config::Config,
+    epoch::Epochs,
     id::{Index, LogId},
     initial_voters::InitialVoters,
     members::Members,
-    record::{Image, Record},
+    record::{Image, Record, Vote},
     snapshot::Snapshot,
     state::Log,
 };
 use crate::{
-    shared::identity::{Identity, WalId},
+    shared::identity::{Identity, Peer, WalId},
     synod::Ballot,
 };
 
@@ -43,6 +44,16 @@ const IN_DOUBT: u64 = 0b10 << 62;
 /// The identity of a WAL that has no record of one.
 pub(crate) fn assume_identity(image: &Image, id: NodeId, seed: &Seed) -> Identity {
     if *image == Image::default() { Identity::empty(id, seed) } else { Identity::unrecorded(id) }
+}
+
+/// Whether the identity of a WAL has been dropped, for example by tables that were written for an earlier release.
+///
+/// A WAL with the id zero may hold epochs that name any others. But it votes only in those that name it, and its first
+/// epoch names no other id.
+pub(crate) fn lacks_identity(own: Peer, epochs: &Epochs, vote: Vote) -> bool {
+    let epoch = epochs.at(vote.epoch);
+    let names_id = epoch.voters.wal(own.node).is_some_and(|named| named != WalId::ZERO);
+    own.wal == WalId::ZERO && epoch.since == vote.epoch && names_id
 }
 
 /// The number of the node's starts.

@@ -273,6 +273,44 @@ pub fn a_lost_wal_is_replaced_by_a_removal_and_an_addition() {
     }
 }
 
+/// Node 2 has missed the replacement of node 3, and asks the lost WAL for its vote.
+#[test]
+pub fn an_outdated_peer_does_not_make_a_voter_report_its_replacement() {
+    let mut lab = created(&[1, 2, 3, 4, 5]);
+    lab.crash(id(2));
+    change_disk(&mut lab, id(3), Image::default());
+    assert!(changes(&mut lab, id(1), &[1, 2, 4, 5]));
+    assert!(changes(&mut lab, id(1), &[1, 2, 3, 4, 5]));
+
+    lab.pass(5 * ELECTION);
+    for node in [1, 4, 5].map(id) {
+        lab.crash(node);
+    }
+    lab.allow(|_, _, body| !matches!(body, Body::Fetched { .. }));
+    lab.start(id(2));
+    lab.pass(10 * ELECTION);
+    assert_eq!([2, 3].map(|node| lab.log(id(node)).waiting()), [None; 2]);
+}
+
+/// The log that the new WAL of node 3 fetches has an epoch that names the lost one.
+#[test]
+pub fn a_new_wal_reports_no_replacement_while_it_catches_up() {
+    let mut lab = Lab::with(&[1, 2, 3], &[1, 2, 3], |config| config.batch_entries_max = 1);
+    assert!(changes(&mut lab, id(1), &[1, 2, 3]));
+    lab.propose_many(id(1), "x", 100);
+    lab.pass(5 * ELECTION);
+    change_disk(&mut lab, id(3), Image::default());
+    assert!(changes(&mut lab, id(1), &[1, 2]));
+    lab.pass(10 * ELECTION);
+
+    lab.change_voters(id(1), &[1, 2, 3]);
+    let end = lab.net.now() + 10 * ELECTION;
+    while lab.net.next_step(end).is_some() {
+        assert_ne!(lab.log(id(3)).waiting(), Some(Waiting::Replacement));
+    }
+    assert_eq!(lab.log(id(1)).members().wal(id(3)), Some(lab.log(id(3)).identity().own.wal));
+}
+
 /// The new WAL of node 3 has joined under its id while the contact did not know of the earlier one.
 fn with_a_second_wal_that_has_the_log() -> Lab {
     let mut lab = created(&[1, 2, 3, 4, 5]);
@@ -372,6 +410,42 @@ pub fn the_wal_of_another_node_is_rejected() {
     let error =
         Log::recover(Config::new(id(1), voters(&[1, 2, 3])), image, Seed::from_parts(1, 0), Time::ZERO).err();
     assert!(matches!(error, Some(RecoverError::OtherNode { found: NodeId(2), .. })), "{error:?}");
+}
+
+/// Without its identity, the node would run as a WAL of 0.1.13 that no epoch names.
+#[test]
+pub fn tables_that_omit_the_identity_are_rejected() {
+    for compacts in [false, true] {
+        let mut lab = created(&[1, 2, 3]);
+        if compacts {
+            lab.compact(id(1), "state");
+        } else {
+            assert!(changes(&mut lab, id(1), &[1, 2]));
+        }
+        assert!(writes(&mut lab, id(1), "x"));
+
+        let image = Image { identity: None, ..lab.net.disk(id(1)).expect("a valid WAL").clone() };
+        let config = Config::new(id(1), voters(&[1, 2, 3]));
+        let error = Log::recover(config, image, Seed::from_parts(1, 0), Time::ZERO).err();
+        assert_eq!(error, Some(RecoverError::IdentityMissing), "compacts: {compacts}");
+    }
+}
+
+/// It has no record of an identity either, but has never voted as the WAL that its log names.
+#[test]
+pub fn a_replaced_wal_with_the_id_zero_starts_again() {
+    let mut lab = Lab::upgraded(&[1, 2, 3], &[1, 2, 3], |_| {});
+    assert!(writes(&mut lab, id(3), "x"));
+    let earlier = change_disk(&mut lab, id(3), Image::default());
+    assert!(changes(&mut lab, id(1), &[1, 2]));
+    assert!(changes(&mut lab, id(1), &[1, 2, 3]));
+    change_disk(&mut lab, id(3), earlier);
+    lab.pass(10 * ELECTION);
+
+    for node in [1, 3].map(id) {
+        lab.restart(node);
+    }
+    assert_eq!(lab.log(id(3)).waiting(), Some(Waiting::Replacement));
 }
 
 /// A WAL with any other record, but without an identity, would pass for one of 0.1.13.
