@@ -153,16 +153,28 @@ impl Churn {
         self.paths.insert(id, path.to_owned());
     }
 
+    /// After quick restarts, gossip can take a dead predecessor for a second process. The node then exits, and is started again.
+    fn supervise(&mut self, id: usize) {
+        if self.cluster.nodes[&id].output().contains("has the same id") {
+            self.restart(id, &self.paths[&id].clone());
+        }
+    }
+
     /// Writes to all nodes, whatever their directories are.
     fn write(&mut self) {
         let running: Vec<usize> = self.cluster.nodes.keys().copied().collect();
         for id in running {
             self.take_responses(id, POLL_TIMEOUT);
+            self.supervise(id);
 
             let pending = self.pending.entry(id).or_default();
             while pending.len() < PENDING_MAX {
                 self.last_key += 1;
-                self.cluster.nodes[&id].send(format!("put {} written", self.last_key));
+                let is_sent =
+                    self.cluster.nodes[&id].try_send(format!("put {} written", self.last_key)).is_ok();
+                if !is_sent {
+                    break;
+                }
                 pending.push_back(self.last_key);
             }
         }
@@ -188,7 +200,8 @@ impl Churn {
     fn await_responses(&mut self, id: usize) {
         eventually("the responses to all writes", || {
             self.take_responses(id, POLL_TIMEOUT);
-            self.pending[&id].is_empty().then_some(())
+            self.supervise(id);
+            self.pending.get(&id).is_none_or(VecDeque::is_empty).then_some(())
         });
     }
 

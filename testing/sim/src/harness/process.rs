@@ -90,7 +90,16 @@ impl Process {
     /// Writes a line to standard input.
     #[track_caller]
     pub fn send(&self, line: impl AsRef<[u8]>) {
-        self.child.stdin.as_ref().unwrap().write_all(&[line.as_ref(), b"\n"].concat()).unwrap();
+        self.try_send(line).unwrap();
+    }
+
+    /// Like [`Self::send`], for a process that may have exited.
+    ///
+    /// # Errors
+    /// If it has.
+    #[track_caller]
+    pub fn try_send(&self, line: impl AsRef<[u8]>) -> std::io::Result<()> {
+        self.child.stdin.as_ref().unwrap().write_all(&[line.as_ref(), b"\n"].concat())
     }
 
     /// Writes a line, and reads one.
