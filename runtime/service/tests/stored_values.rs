@@ -426,3 +426,23 @@ fn a_database_keeps_positions_until_it_is_restored() {
     assert_eq!(block_on(node.read(Table::rows)), Ok([100, 7, 3].map(OrderV2::of).into()));
     stop_all([&node]);
 }
+
+#[test]
+fn a_restored_database_keeps_positions_if_names_cannot_store_a_row() {
+    let original = Alone::new();
+    let by_position = Persistent::new(Table::<_, BY_POSITION>::open(&Disk::default()));
+    let node = start_database(original.config(), by_position).unwrap();
+    block_on(node.write(Some(()))).unwrap();
+    let mut backup = Vec::new();
+    block_on(node.stream_backup()).unwrap().write_to(&mut backup).unwrap();
+    stop_all([&node]);
+
+    let restored = Alone::new();
+    let node = restored.restore(&backup).unwrap();
+    block_on(node.write(Some(()))).unwrap();
+
+    let again = Alone::new();
+    let node = again.restore(&last_backup(&node)).unwrap();
+    assert_eq!(block_on(node.read(Table::rows)), Ok(vec![Some(()); 2]));
+    stop_all([&node]);
+}

@@ -1,12 +1,12 @@
 //! The encoding of the user's types: what a cluster stores, and what happens when those types change.
 
-use std::{cell::Cell, collections::BTreeMap, fmt::Debug, io};
+use std::{collections::BTreeMap, fmt::Debug, io};
 
 use quorate_shards::{
     Backup, Encoding, Error, Layout, Part, Rescue, SnapshotReader, SnapshotWriter, StateMachine, Unreadable,
     machine::{self, Command, Durable as _, Event, Image, Node, NodeId, RecoverError},
 };
-use serde::{Deserialize, Deserializer, Serialize, de::DeserializeOwned};
+use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
 use crate::{backup::backup, lab::Cluster};
 
