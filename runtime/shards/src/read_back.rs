@@ -10,9 +10,7 @@ pub(crate) fn read_back<S: Part>(pieces: &[Bytes]) -> Result<(), Unreadable> {
         .map_err(|why| Unreadable::because(format!("its snapshot cannot be read back: {why}")))
 }
 
-/// Checks that `restore` agrees with `snapshot` for the initial state. The cluster's encoding is not known yet, and an old
-/// cluster may have a state that only positions can store.
-pub(crate) fn check_initial_state<S: Part>() -> Result<(), Unreadable> {
-    let check = |encoding| read_back::<S>(&write_state_as(encoding, &mut S::default(), BYTES_MAX)?);
-    check(S::ENCODING).or_else(|why| check(Encoding::Positions).map_err(|_| why))
+/// Checks that `restore` agrees with `snapshot` for the initial state.
+pub(crate) fn check_initial_state<S: Part>(encoding: Encoding) -> Result<(), Unreadable> {
+    read_back::<S>(&write_state_as(encoding, &mut S::default(), BYTES_MAX)?)
 }

@@ -308,6 +308,7 @@ const HAS_SOME_NONE_BY_POSITION: u8 = 3;
 const FORGETS_RAW_BYTES: u8 = 4;
 const FORGETS_A_VALUE: u8 = 5;
 const NEVER_RESTORES: u8 = 6;
+const STARTS_WITH_SOME_NONE: u8 = 7;
 
 /// One sum for all keys.
 #[derive(Clone, Serialize, Deserialize)]
@@ -318,7 +319,10 @@ struct Counter<const KIND: u8> {
 
 impl<const KIND: u8> Default for Counter<KIND> {
     fn default() -> Self {
-        Self { sum: if KIND == STARTS_AT_100 { 100 } else { 0 }, nested: None }
+        Self {
+            sum: if KIND == STARTS_AT_100 { 100 } else { 0 },
+            nested: (KIND == STARTS_WITH_SOME_NONE).then_some(None),
+        }
     }
 }
 
@@ -404,6 +408,14 @@ pub(crate) fn a_snapshot_with_an_unread_value_does_not_replace_the_log() {
 fn a_node_does_not_start_if_it_cannot_restore_the_initial_state() {
     let mut cluster = Cluster::unstarted(1, |_| {});
     let config = cluster.config::<Counter<NEVER_RESTORES>>(1);
+    let result = cluster.lab.start(NodeId(1), config);
+    assert!(matches!(result, Err(RecoverError::State(_))), "{result:?}");
+}
+
+#[test]
+fn a_new_node_does_not_start_if_names_cannot_store_the_initial_state() {
+    let mut cluster = Cluster::unstarted(1, |_| {});
+    let config = cluster.config::<Counter<STARTS_WITH_SOME_NONE>>(1);
     let result = cluster.lab.start(NodeId(1), config);
     assert!(matches!(result, Err(RecoverError::State(_))), "{result:?}");
 }

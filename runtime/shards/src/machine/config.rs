@@ -32,7 +32,7 @@ pub struct Config {
     pub(crate) encoding: Encoding,
     /// Creates the empty state of a shard, in a cluster with this encoding.
     pub(crate) empty: fn(Encoding) -> Box<dyn State>,
-    check_initial_state: fn() -> Result<(), Unreadable>,
+    check_initial_state: fn(Encoding) -> Result<(), Unreadable>,
     /// Converts a call from the first encoding to the second.
     pub(super) convert: fn(&Call, Encoding, Encoding) -> Result<Call, Unreadable>,
 }
@@ -79,12 +79,18 @@ impl Config {
             return Err(RecoverError::Config("the highest id of a node is 4294967295"));
         }
 
-        (self.check_initial_state)().map_err(|why| RecoverError::State(why.to_string()))?;
+        // The cluster may be an old one, with a state that only positions can store.
+        self.check_state(self.encoding)
+            .or_else(|why| self.check_state(Encoding::Positions).map_err(|_| why))?;
 
         match self.settings.violated_rule() {
             Some(rule) => Err(RecoverError::Config(rule)),
             None => Ok(()),
         }
+    }
+
+    pub(super) fn check_state(&self, encoding: Encoding) -> Result<(), RecoverError> {
+        (self.check_initial_state)(encoding).map_err(|why| RecoverError::State(why.to_string()))
     }
 
     /// The Raft configuration of a replica. The size limits are not configurable, so that every node accepts
