@@ -54,6 +54,11 @@ impl<'de, T: Deserialize<'de>> Visitor<'de> for TableVisitor<T> {
     fn visit_map<A: MapAccess<'de>>(self, fields: A) -> Result<Table<T>, A::Error> {
         T::deserialize(MapAccessDeserializer::new(fields)).map(Table)
     }
+
+    /// YAML reads a whole file of another format as one string, which can have a secret.
+    fn visit_str<E: Error>(self, _: &str) -> Result<Table<T>, E> {
+        Err(E::invalid_type(Unexpected::Other("a string"), &self))
+    }
 }
 
 /// A string that is not empty. A plain `String` would read YAML's `null` and `~` as those characters.

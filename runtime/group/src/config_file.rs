@@ -66,7 +66,7 @@ enum Preset {
 /// a secret or key, but **a format's error type can quote the file**: with `toml`, print only `Error::message`.
 impl<'de> Deserialize<'de> for Config {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let file = ConfigFile::deserialize(deserializer)?;
+        let Table::<ConfigFile>(file) = Table::deserialize(deserializer)?;
         let Table(gossip) = file.gossip;
         if gossip.id.0.is_some() || gossip.address.0.is_some() {
             return Err(D::Error::custom(

@@ -317,6 +317,9 @@ fn no_error_shows_a_secret_or_key() {
 
     let config: GroupConfig = Loader::Toml.load(&every_group_setting().1).unwrap();
     assert!(!format!("{config:?}").contains(SECRET));
+
+    let error = yaml_serde::from_str::<GroupConfig>(&format!("id = 3\nsecret = \"{SECRET}\"\n")).unwrap_err();
+    assert!(!error.to_string().contains(SECRET), "{error}");
 }
 
 #[tokio::test]
