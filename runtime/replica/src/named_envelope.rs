@@ -11,7 +11,7 @@ use serde::{Serialize, de::DeserializeOwned};
 
 use crate::{
     Encoding, Unreadable,
-    encoding::{Unstorable, named},
+    encoding::{DEPTH_MAX, Unstorable, named},
     envelope::{self, CommandEnvelope, Origin, VARINT_BYTES_MAX, take_varint},
 };
 
@@ -39,7 +39,7 @@ pub(crate) fn encode<C: Serialize + DeserializeOwned>(
     entry[KIND] = COMMAND;
     push_varint(&mut entry, number);
 
-    let entry = named::encode(command, entry)?;
+    let entry = named::encode(command, DEPTH_MAX, entry)?;
     Ok(entry.into_boxed_slice().into())
 }
 

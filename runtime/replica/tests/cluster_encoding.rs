@@ -6,7 +6,8 @@ use quorate_machine::{Durable as _, NodeId, Seed};
 use quorate_quorum::Voters;
 use quorate_raft::{Image, Index, LogId, RaftNode, Term};
 use quorate_replica::{
-    Change, Command, Config, Encoding, Event, Failure, RaftConfig,
+    Change, Command, Config, Encoding, Event, Failure, RaftConfig, SnapshotReader, SnapshotWriter,
+    StateMachine, Unreadable,
     checks::{encoding_of_snapshot, first_records, write_state_as},
 };
 
@@ -98,4 +99,43 @@ pub(crate) fn writes_that_wait_for_the_encoding_are_limited_and_have_no_effect()
     }
     assert_eq!(failures_within(&mut lab, SECOND), [Failure::Busy; 4]);
     assert_eq!(failures_within(&mut lab, SECOND * 3), [Failure::NoLeader; 11]);
+}
+
+/// The same state machine, which asks for positions.
+#[derive(Default)]
+struct ByPosition(Texts);
+
+impl StateMachine for ByPosition {
+    type Command = String;
+    type Reply = u64;
+    const ENCODING: Encoding = Encoding::Positions;
+
+    fn apply(&mut self, text: String) -> u64 {
+        self.0.apply(text)
+    }
+
+    fn snapshot(&mut self, to: &mut SnapshotWriter) {
+        self.0.snapshot(to);
+    }
+
+    fn restore(&mut self, from: &mut SnapshotReader<'_>) -> Result<(), Unreadable> {
+        self.0.restore(from)
+    }
+}
+
+/// Otherwise it would seem safe to change a type.
+#[test]
+fn a_cluster_that_has_stored_a_value_by_position_does_not_return_to_names() {
+    let mut node = Lab::start(config(), Texts::default());
+    node.write("ann".into());
+    node.submit(Command::Compact);
+
+    let mut node = node.restart(config(), ByPosition::default());
+    node.write("ben".into());
+    node.write("cleo".into());
+
+    let mut node = node.restart(config(), Texts::default());
+    node.replay().unwrap();
+    assert_eq!(node.write("dan".into()), 4);
+    assert_eq!(kinds_on(node.disk()).last(), Some(&EntryKind::Positions));
 }

@@ -81,8 +81,8 @@ pub(crate) fn a_type_that_would_drop_or_change_a_value_fails_with_its_field() {
     assert_names(restored::<Ship>(ShipWith { parcel: 1, labels: Some(Vec::new()) }), r#"the field "labels""#);
     assert_names(restored::<Ship>(ShipTo { parcel: -1, locker: None }), r#"the field "parcel""#);
 
-    let by_key = HashMap::from([(ShipKey { parcel: 1, locker: Some(0) }, ())]);
-    assert_names(restored::<HashMap<ParcelKey, ()>>(by_key), "would drop or change");
+    let by_key = HashMap::from([(ShipKey { parcel: 1, locker: Some(0) }, None::<u8>)]);
+    assert_names(restored::<HashMap<ParcelKey, Option<u8>>>(by_key), "would drop or change");
 
     assert_names(restored::<f32>(0.1_f64), "would drop or change a value");
     assert_names(restored::<Speed>(MoreSpeeds::Express), "would drop or change a value");
@@ -127,7 +127,8 @@ pub(crate) fn a_command_that_is_too_deep_is_rejected() {
     let nested = |levels| (1..levels).fold(Nested::default(), |inner, _| Nested(vec![inner]));
     // The struct and its list are a level each.
     assert!(cause_of_rejection(nested(129)).contains("256 levels"));
-    assert_eq!(restored(nested(128)), Ok(nested(128)));
+    assert_eq!(restored(nested(160)), Ok(nested(160)), "a state may have levels around a command");
+    assert!(read_back(&mut Register(nested(161))).is_err());
 
     // A node that does not know its encoding yet must not try positions, which have no limit.
     let mut node = Lab::start_by_position(config(), Register(Nested::default()));

@@ -9,7 +9,7 @@ pub(crate) mod named {
 
     pub(crate) const USUAL_BYTES: usize = 0;
 
-    pub(crate) fn encode<T>(_: &T, _: Vec<u8>) -> Result<Vec<u8>, Unstorable> {
+    pub(crate) fn encode<T>(_: &T, _: usize, _: Vec<u8>) -> Result<Vec<u8>, Unstorable> {
         Err(Unstorable::new(NEEDS_STD))
     }
 

@@ -6,7 +6,12 @@ use bytes::Bytes;
 use serde::{Serialize, de::DeserializeOwned};
 use thiserror::Error;
 
-use crate::{Encoding, Unreadable, applier::without_panic, encoding::named, misread::is_misread};
+use crate::{
+    Encoding, Unreadable,
+    applier::without_panic,
+    encoding::{DEPTH_MAX, named},
+    misread::is_misread,
+};
 
 /// A record of the state machine was not written, because it cannot be encoded or read back.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Error)]
@@ -42,7 +47,8 @@ pub(super) fn encode_with_names<R: Serialize + DeserializeOwned>(
     record: &R,
     bytes: Vec<u8>,
 ) -> Result<Vec<u8>, &'static str> {
-    let encoded = without_panic(|| named::encode(record, bytes)).map_err(|_| "its serde code panics")?;
+    let encoded =
+        without_panic(|| named::encode(record, DEPTH_MAX, bytes)).map_err(|_| "its serde code panics")?;
     encoded.map_err(|why| why.cause)
 }
 
