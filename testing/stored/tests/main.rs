@@ -12,7 +12,7 @@ mod initial_voters;
 mod list;
 mod names;
 mod on_leader;
-#[path = "../f4b84d20/orders.rs"]
+#[path = "../a3471d22/orders.rs"]
 mod orders;
 mod paxos_wal_ids;
 mod persistent;

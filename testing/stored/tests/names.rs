@@ -1,4 +1,4 @@
-//! Services that store their values with names. `f4b84d20/write_service.rs` wrote them.
+//! Services that store their values with names. `a3471d22/write_service.rs` wrote them.
 
 use std::{
     fs::{self, File},
@@ -30,7 +30,7 @@ fn continue_service(node: &Node<Sessions<Orders>>, items: &[&str]) {
 
 #[test]
 fn a_service_continues_with_and_without_a_snapshot() {
-    for stored in ["f4b84d20/service", "f4b84d20/service-log", "f4b84d20/service-checksum"] {
+    for stored in ["a3471d22/service", "a3471d22/service-log", "a3471d22/service-checksum"] {
         let data = copy(stored);
         let start = || Node::start(config(data.path()), initial_state("initial")).unwrap();
         continue_service(&start(), &["initial", "first", "last"]);
@@ -41,8 +41,8 @@ fn a_service_continues_with_and_without_a_snapshot() {
 #[test]
 fn a_stored_log_rejects_another_initial_state() {
     for (stored, words) in [
-        ("f4b84d20/service-log", r#"the field "item" differs"#),
-        ("f4b84d20/service-checksum", "its checksum differs"),
+        ("a3471d22/service-log", r#"the field "item" differs"#),
+        ("a3471d22/service-checksum", "its checksum differs"),
     ] {
         let data = copy(stored);
         let node = Node::start(config(data.path()), initial_state("another")).unwrap();
@@ -56,13 +56,13 @@ fn a_stored_log_rejects_another_initial_state() {
 #[test]
 fn a_service_starts_from_a_backup() {
     let data = tempfile::tempdir().unwrap();
-    let backup = Backup::read_from(File::open(path_of("f4b84d20/service.backup")).unwrap()).unwrap();
+    let backup = Backup::read_from(File::open(path_of("a3471d22/service.backup")).unwrap()).unwrap();
     let node = Node::start_from(&backup, config(data.path()), initial_state("initial")).unwrap();
     continue_service(&node, &["initial", "first"]);
 }
 
 fn continue_database(node: &Node<Persistent<OrderTable>>) {
-    let session = fs::read_to_string(path_of("f4b84d20/persistent.session")).unwrap().parse().unwrap();
+    let session = fs::read_to_string(path_of("a3471d22/persistent.session")).unwrap().parse().unwrap();
     assert_eq!(block_on(node.write_once(session, 1, order("a duplicate"))), Ok(Receipt { orders: 1 }));
     assert_eq!(block_on(node.write_once(session, 2, order("today"))), Ok(Receipt { orders: 3 }));
 
@@ -73,15 +73,15 @@ fn continue_database(node: &Node<Persistent<OrderTable>>) {
 
 #[test]
 fn a_database_continues_with_the_entry_that_only_its_log_has() {
-    let data = copy("f4b84d20/persistent");
-    let table = serde_json::from_slice(&fs::read(path_of("f4b84d20/persistent.database")).unwrap()).unwrap();
+    let data = copy("a3471d22/persistent");
+    let table = serde_json::from_slice(&fs::read(path_of("a3471d22/persistent.database")).unwrap()).unwrap();
     continue_database(&Node::start_persistent(config(data.path()), Persistent::new(table)).unwrap());
 }
 
 #[test]
 fn a_database_starts_from_a_backup() {
     let data = tempfile::tempdir().unwrap();
-    let backup = File::open(path_of("f4b84d20/persistent.backup")).unwrap();
+    let backup = File::open(path_of("a3471d22/persistent.backup")).unwrap();
     let table = Persistent::new(OrderTable::default());
     continue_database(&Node::start_persistent_from(backup, config(data.path()), table).unwrap());
 }
