@@ -124,7 +124,7 @@ fn read_back_accepts_only_a_state_that_its_snapshot_restores() {
     assert_eq!(state.value.number, 5);
 }
 
-/// The node does not limit the depth, because a limit would reject commands that are already in a log.
+/// By position, the node does not limit the depth, because a limit would reject commands that are already in a log.
 #[test]
 fn a_deeply_nested_command_is_applied_and_replayed() {
     #[derive(Serialize, Deserialize)]
@@ -145,6 +145,7 @@ fn a_deeply_nested_command_is_applied_and_replayed() {
     }
 
     let mut node = Lab::start_by_position(config(), Depth(0));
+    node.write(Nested(None)); // until the node knows its encoding, the limit of names applies
     node.write((1..300).fold(Nested(None), |inner, _| Nested(Some(Box::new(inner)))));
     let events = node.restart(config(), Depth(0)).submit(Command::Read(ReadNumber(|depth| depth.0)));
     assert!(matches!(events[..], [Event::Answered { answer: 300, .. }]), "{events:?}");

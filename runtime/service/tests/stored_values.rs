@@ -429,20 +429,24 @@ fn a_database_keeps_positions_until_it_is_restored() {
 
 #[test]
 fn a_restored_database_keeps_positions_if_names_cannot_store_a_row() {
+    #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+    struct Nested(Vec<Self>);
+    let too_deep = (0..160).fold(Nested(Vec::new()), |inner, _| Nested(vec![inner]));
+
     let original = Alone::new();
     let by_position = Persistent::new(Table::<_, BY_POSITION>::open(&Disk::default()));
     let node = start_database(original.config(), by_position).unwrap();
-    block_on(node.write(Some(()))).unwrap();
+    block_on(node.write(too_deep.clone())).unwrap();
     let mut backup = Vec::new();
     block_on(node.stream_backup()).unwrap().write_to(&mut backup).unwrap();
     stop_all([&node]);
 
     let restored = Alone::new();
     let node = restored.restore(&backup).unwrap();
-    block_on(node.write(Some(()))).unwrap();
+    block_on(node.write(too_deep.clone())).unwrap();
 
     let again = Alone::new();
     let node = again.restore(&last_backup(&node)).unwrap();
-    assert_eq!(block_on(node.read(Table::rows)), Ok(vec![Some(()); 2]));
+    assert_eq!(block_on(node.read(Table::rows)), Ok(vec![too_deep; 2]));
     stop_all([&node]);
 }

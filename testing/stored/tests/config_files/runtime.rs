@@ -47,6 +47,11 @@ fn assert_reads<T: DeserializeOwned + Debug>(file: &Value, expected: &T) {
     for loader in LOADERS {
         assert_same(&loader.load::<T>(file).unwrap(), expected);
     }
+
+    // A group's settings are a table of their own.
+    if file.get("secret").is_some() {
+        return;
+    }
     for loader in [Loader::Json, Loader::Toml, Loader::Yaml] {
         assert_same(&loader.load::<Flattened<T>>(file).unwrap().part, expected);
     }
