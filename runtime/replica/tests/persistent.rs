@@ -65,7 +65,7 @@ pub(crate) fn a_follower_that_lags_a_little_needs_no_snapshot() {
 
     for _ in 0..20 {
         cluster.cut_power(absent);
-        cluster.run_with_writes(SECOND / 4, 100);
+        cluster.run_with_writes(SECOND / 2, 100);
         cluster.start(absent).unwrap();
         cluster.run_with_writes(SECOND / 2, 100);
     }

@@ -241,6 +241,14 @@ pub(crate) fn a_restore_survives_a_crash_or_a_checkpoint_at_each_step_of_the_fir
         let mut checkpoint = Image::default();
         new.node(1).checkpoint(&mut |record| Node::absorb(&mut checkpoint, record).unwrap());
         restart_with(&mut new, 1, checkpoint);
+        if millis % 2 == 0 {
+            // No node has the backup from any other source.
+            for id in [2, 3] {
+                let mut checkpoint = Image::default();
+                new.node(id).checkpoint(&mut |record| Node::absorb(&mut checkpoint, record).unwrap());
+                restart_with(&mut new, id, checkpoint);
+            }
+        }
         new.lab.crash(NodeId(2));
         new.start(2);
         new.run_millis(5_000);
