@@ -39,7 +39,7 @@ struct Sales {
     requests: u32,
 }
 
-/// `sale` is the `job.key` of a step, which its action and its compensation share.
+/// `sale` is the `job.resource` of a step, which its action and its compensation share.
 enum Request {
     Sell { sale: Key, what: String },
     Cancel { sale: Key },
@@ -94,13 +94,13 @@ pub(crate) fn book_trips() -> Result<Vec<String>, Box<dyn Error>> {
 
 async fn book_hotel(services: Services, job: Job<Trip>) -> Result<u32, NotDone> {
     let what = format!("a room for {}", job.input.guest);
-    send(&services, job.call_key, Request::Sell { sale: job.key, what })?;
+    send(&services, job.call_key, Request::Sell { sale: job.resource, what })?;
     Ok(120)
 }
 
 async fn book_flight(services: Services, job: Job<Trip>) -> Result<u32, NotDone> {
     let what = format!("a seat for {}", job.input.guest);
-    send(&services, job.call_key, Request::Sell { sale: job.key, what })?;
+    send(&services, job.call_key, Request::Sell { sale: job.resource, what })?;
     Ok(200)
 }
 
@@ -112,13 +112,13 @@ async fn charge_card(services: Services, job: Job<Trip, (u32, u32)>) -> Result<u
         return Err(NotDone::Refused);
     }
     let what = format!("{total} from {}", job.input.guest);
-    send(&services, job.call_key, Request::Sell { sale: job.key, what })?;
+    send(&services, job.call_key, Request::Sell { sale: job.resource, what })?;
     Ok(total)
 }
 
-/// With `job.key` as its idempotency key, the service would treat this request as a retry of the sale.
+/// With `job.resource` as its idempotency key, the service would treat this request as a retry of the sale.
 async fn cancel(services: Services, job: Job<Trip, Option<u32>>) -> Result<(), NotDone> {
-    send(&services, job.call_key, Request::Cancel { sale: job.key })
+    send(&services, job.call_key, Request::Cancel { sale: job.resource })
 }
 
 /// Calls a service over a network that loses some requests and responses.

@@ -9,7 +9,7 @@ use quorate_machine::{Lab, NodeId};
 use quorate_sim::harness::{run_tests, test};
 use quorate_txn::{
     commit::{self, Commit},
-    saga::{Plan, Saga, Step, executor::Command},
+    saga::{Plan, SagaId, Step, executor::Command},
 };
 use stats_alloc::{INSTRUMENTED_SYSTEM, Region, StatsAlloc};
 
@@ -41,7 +41,7 @@ fn cancelled_sagas_do_not_accumulate() {
         for number in 1..=last {
             driver.submit_and_sync(Command::Start { plan: "video", input: "".into() });
             if number > 2 {
-                driver.submit_and_sync(Command::Cancel { saga: Saga { number, ..FIRST } });
+                driver.submit_and_sync(Command::Cancel { saga: SagaId { number, ..FIRST } });
             }
         }
 

@@ -2,7 +2,7 @@
 
 use quorate_machine::{Durable, NodeId};
 use quorate_txn::saga::{
-    Config, Plan, Refusal, Report, Saga, Step,
+    Config, Plan, Refusal, Report, SagaId, Step,
     executor::{Command, Failure},
 };
 
@@ -110,7 +110,7 @@ pub(crate) fn a_queued_pivot_can_be_cancelled_unless_it_may_have_run_before_a_re
         if restarts {
             driver.restart();
         }
-        assert_eq!(driver.submit(Command::Cancel { saga: Saga { number: 2, ..FIRST } }), expected);
+        assert_eq!(driver.submit(Command::Cancel { saga: SagaId { number: 2, ..FIRST } }), expected);
         assert_eq!(driver.finish(succeed).is_ok(), restarts);
         assert_eq!(driver.calls(), if restarts { "pay pay" } else { "pay" });
     }
@@ -130,7 +130,7 @@ pub(crate) fn only_a_started_saga_of_this_node_can_be_cancelled() {
     driver.submit(Command::Start { plan: "trip", input: "".into() });
     assert_eq!((driver.cancel(), driver.node.machine().list().count()), (Some(Refusal::UnknownSaga), 0));
     driver.sync();
-    let foreign = Saga { node: NodeId(2), ..FIRST };
+    let foreign = SagaId { node: NodeId(2), ..FIRST };
     assert_eq!(driver.submit(Command::Cancel { saga: foreign }), Some(Refusal::UnknownSaga));
     assert!(driver.finish(succeed).is_ok());
 }

@@ -33,7 +33,7 @@ fn run(zone: i8, restart_after: Option<usize>, detached: &Detached) -> Driver {
     let choose_zone = |_, job: Job<i8>| async move { Ok(job.input) };
     let create_disk = |_, job: Job<i8>| async move { Ok(500 + job.index) };
     let boot = |_, _: Job<i8>| async { Err::<(), _>(NotDone::Refused) };
-    let script = Script::new("vm")
+    let script = Script::postcard("vm")
         .stage([Act::undoable("zone", choose_zone, nothing)])
         .stage([Act::undoable("disk", create_disk, nothing).indexed(|_| 2)])
         .stage([Act::undoable_with_takes("attach", attach, detach).takes("zone").takes("disk")])
@@ -84,7 +84,7 @@ pub(crate) fn a_compensation_never_gets_a_changed_value() {
 
 #[test]
 pub(crate) fn a_result_that_no_script_has_encoded_is_compensated_as_unknown() {
-    let script = Script::new("vm")
+    let script = Script::postcard("vm")
         .stage([Act::undoable("zone", |_, _: Job<i8>| async { Ok((7_u8, vec![500_u32])) }, nothing)])
         .stage([Act::undoable_with_takes("attach", attach, detach).takes("zone")])
         .stage([Act::pivot("boot", |_, _: Job<i8>| async { Err::<(), _>(NotDone::Refused) })]);
@@ -104,7 +104,7 @@ pub(crate) fn a_result_that_no_script_has_encoded_is_compensated_as_unknown() {
 
 #[test]
 fn a_compensation_that_takes_a_result_without_the_encoding_must_be_settled() {
-    let script = Script::new("vm")
+    let script = Script::postcard("vm")
         .stage([Act::undoable("zone", |_, _: Job<i8>| async { Ok((7_u8, vec![500_u32])) }, nothing)])
         .stage([Act::undoable_with_takes("attach", attach, detach).takes("zone")]);
     let mut driver =
@@ -132,7 +132,7 @@ fn a_compensation_that_takes_a_result_without_the_encoding_must_be_settled() {
 fn the_deprecated_state_machine_rejects_compensations_that_take() {
     let act =
         Act::undoable_with_takes("disk", |(), _: Job<()>| async { Ok(()) }, |(), _, _| async { Ok(()) });
-    let plan = Script::new("vm").stage([act]).plan();
+    let plan = Script::postcard("vm").stage([act]).plan();
 
     let started =
         quorate_txn::saga::Sagas::recover(config(plan), Image::default(), Seed::from_parts(0, 0), Time::ZERO);

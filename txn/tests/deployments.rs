@@ -41,7 +41,7 @@ fn script<I: Value, R: Value>(is_indexed: bool) -> Script<(), I> {
     if is_indexed {
         stock = stock.indexed(|_| 1);
     }
-    Script::new("order").stage([stock]).stage([Act::pivot("pay", |(), _: Job<I>| async { Ok(()) })])
+    Script::postcard("order").stage([stock]).stage([Act::pivot("pay", |(), _: Job<I>| async { Ok(()) })])
 }
 
 /// The WAL of a saga whose input and first result are an `Order`.

@@ -4,11 +4,11 @@ use core::time::Duration;
 
 use quorate_machine::{Durable, Effect, Lab, NodeId, Seed, Stepper, Ticket, Time};
 use quorate_txn::saga::{
-    Config, Image, Key, Plan, Record, RecoverError, Refusal, Report, Saga,
+    Config, Image, Key, Plan, Record, RecoverError, Refusal, Report, SagaId,
     executor::{Command, Event, Executor, Outcome, Run},
 };
 
-pub(crate) const FIRST: Saga = Saga { node: NodeId(1), number: 1 };
+pub(crate) const FIRST: SagaId = SagaId { node: NodeId(1), number: 1 };
 pub(crate) const CANCEL: Command = Command::Cancel { saga: FIRST };
 
 pub(crate) fn config(plan: Plan) -> Config {

@@ -38,21 +38,21 @@ fn book(bank: &Client, idempotency_key: Key, step: Key, amount: i32) -> Result<(
 }
 
 async fn charge(bank: Client, job: Job<i32>) -> Result<(), NotDone> {
-    book(&bank, job.call_key, job.key, job.input)
+    book(&bank, job.call_key, job.resource, job.input)
 }
 
 /// Follows the guide: it first repeats an action whose outcome is unknown.
 async fn refund(bank: Client, job: Job<i32>, charged: Option<()>) -> Result<(), NotDone> {
     if charged.is_none() {
-        book(&bank, job.key, job.key, job.input)?;
+        book(&bank, job.resource, job.resource, job.input)?;
     }
-    book(&bank, job.call_key, job.key, -job.input)
+    book(&bank, job.call_key, job.resource, -job.input)
 }
 
 /// Runs a saga with this first step and a pivot that fails. The node restarts every `restart_after`.
 fn compensate(act: Act<Client, i32>, restart_after: Duration) -> Client {
     let ship = Act::pivot("ship", |_, _: Job<i32>| async { Err::<(), _>(NotDone::Refused) });
-    let script = Script::new("order").stage([act]).stage([ship]);
+    let script = Script::postcard("order").stage([act]).stage([ship]);
     let config = Config { attempts_max: 3, ..config(script.plan()) };
     let bank = Client::default();
     let mut lab = Lab::new();
@@ -76,7 +76,7 @@ const AFTER_THE_END: Duration = Duration::from_secs(60);
 #[test]
 pub(crate) fn a_service_that_acts_once_per_key_charges_and_refunds_once() {
     let plain_refund =
-        |bank, job: Job<i32, Option<()>>| async move { book(&bank, job.call_key, job.key, -job.input) };
+        |bank, job: Job<i32, Option<()>>| async move { book(&bank, job.call_key, job.resource, -job.input) };
 
     for restart_after in [BEFORE_A_RETRY, AFTER_THE_END] {
         let plain = Act::undoable("charge", charge, plain_refund);

@@ -18,7 +18,7 @@ use crate::{
 fn pairs() -> Vec<[Script<(), u8>; 2]> {
     let mut pairs = Vec::new();
     for is_indexed in [false, true] {
-        let [postcard, json] = [Script::new("order"), Script::json("order")].map(|script| {
+        let [postcard, json] = [Script::postcard("order"), Script::json("order")].map(|script| {
             let ask = Act::undoable("ask", |(), _: Job<u8>| ready(Ok(7_u8)), |(), _| ready(Ok(())));
             script.stage([if is_indexed { ask.indexed(|_| 1) } else { ask }])
         });
@@ -133,7 +133,7 @@ struct Swapped {
 
 #[test]
 pub(crate) fn another_version_with_another_type_completes_nothing() {
-    for empty in [Script::new, Script::json] {
+    for empty in [Script::postcard, Script::json] {
         assert_eq!(approve::<u64, i64>(empty, &1250), Err(Refusal::InvalidResult));
         assert_eq!(approve::<Bill, _>(empty, &Swapped { tax: 19, net: 100 }), Err(Refusal::InvalidResult));
     }
@@ -141,8 +141,8 @@ pub(crate) fn another_version_with_another_type_completes_nothing() {
 
 #[test]
 fn one_handler_serves_both_versions_if_their_types_match() {
-    for empty in [Script::new, Script::json] {
+    for empty in [Script::postcard, Script::json] {
         assert_eq!(approve(empty, &Bill { net: 100, tax: 19 }), Ok(Bill { net: 100, tax: 19 }));
     }
-    assert_eq!(approve::<u32, u64>(Script::new, &1250), Ok(1250));
+    assert_eq!(approve::<u32, u64>(Script::postcard, &1250), Ok(1250));
 }

@@ -79,7 +79,7 @@ fn a_step_that_uses_up_its_attempts_has_failed() {
 fn order(name: &'static str) -> Script<(), u8> {
     let price = |(), _: Job<u8>| async { Ok(120_i32) };
     let mail = |(), _: Job<u8>| async { Err::<(), _>(NotDone::Refused) };
-    Script::new(name).stage([Act::pivot("price", price)]).stage([Act::surely("mail", mail)])
+    Script::postcard(name).stage([Act::pivot("price", price)]).stage([Act::surely("mail", mail)])
 }
 
 #[test]

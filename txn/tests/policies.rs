@@ -52,7 +52,7 @@ fn a_setting_of_zero_makes_the_plan_invalid() {
         (act().running_max(0), "running_max"),
         (act().running_max(0).indexed(|()| 1), "running_max"),
     ] {
-        let error = Script::new("order").stage([act]).plan().validate().unwrap_err();
+        let error = Script::postcard("order").stage([act]).plan().validate().unwrap_err();
         assert_eq!(error.to_string(), format!("plan order: {field} of step pay must not be zero"));
     }
 }
@@ -173,7 +173,7 @@ fn a_late_notice_that_a_call_is_pending_does_not_stop_its_retry() {
 fn two_approvals() -> Script<(), ()> {
     let ask = |(), _: Job<()>| async { Err::<String, _>(NotDone::pending()) };
     let pay = |(), job: Job<(), Vec<String>>| async move { Ok(job.takes.join(" and ")) };
-    Script::new("order")
+    Script::postcard("order")
         .stage([Act::undoable("approval", ask, |(), _| async { Ok(()) }).indexed(|()| 2)])
         .stage([Act::pivot("pay", pay).takes("approval")])
         .on_error(|_, error| unreachable!("a pending call is no error: {error}"))
@@ -211,7 +211,7 @@ pub(crate) fn a_result_of_another_type_is_rejected() {
     assert!(matches!(script.complete(APPROVAL, "aproval", &()), Err(ResultError::Missing { .. })));
 
     // The key belongs to another script, so only the executor can notice.
-    let other = Script::new("other").stage([Act::pivot("count", |(), _: Job<()>| async { Ok(7_u32) })]);
+    let other = Script::postcard("other").stage([Act::pivot("count", |(), _: Job<()>| async { Ok(7_u32) })]);
     let mut driver = with_pending_approvals(&script);
     let command = other.complete(APPROVAL, "count", &7_u32).unwrap();
     assert_eq!(driver.submit(command), Some(Refusal::InvalidResult));
@@ -250,8 +250,9 @@ fn the_key_of_a_compensation_completes_it() {
 fn another_version_of_a_script_completes_a_step_that_it_has_moved() {
     let nothing = |(), _: Job<()>| async { Ok(()) };
     let approve = |(), _: Job<()>| async { Ok(String::new()) };
-    let next =
-        Script::new("order-2").stage([Act::pivot("pay", nothing)]).stage([Act::surely("approval", approve)]);
+    let next = Script::postcard("order-2")
+        .stage([Act::pivot("pay", nothing)])
+        .stage([Act::surely("approval", approve)]);
 
     let mut driver = with_pending_approvals(&two_approvals());
     assert_eq!(driver.submit(next.complete(APPROVAL, "approval", &"ann".to_owned()).unwrap()), None);
@@ -262,8 +263,9 @@ fn another_version_of_a_script_completes_a_step_that_it_has_moved() {
 fn another_version_of_a_script_does_not_complete_the_step_in_the_place_of_its_own() {
     let act =
         |name| Act::undoable(name, |(), _: Job<()>| async { Ok(String::new()) }, |(), _| async { Ok(()) });
-    let old = Script::new("order").stage([act("approval")]).stage([act("charge")]);
-    let new = Script::new("order-2").stage([act("stock")]).stage([act("approval")]).stage([act("charge")]);
+    let old = Script::postcard("order").stage([act("approval")]).stage([act("charge")]);
+    let new =
+        Script::postcard("order-2").stage([act("stock")]).stage([act("approval")]).stage([act("charge")]);
 
     let mut driver = Driver::begun(config(old.plan()), old.begin(&()).unwrap());
     driver.submit_and_sync(old.complete(APPROVAL, "approval", &"ann".to_owned()).unwrap());

@@ -88,8 +88,9 @@ fn sagas_end() {
     let book = async |(): (), _: Job<u32>| Ok(120_u32);
     let cancel = async |(): (), _: Job<u32, Option<u32>>| Ok(());
     let charge = async |(): (), _: Job<u32>| Err::<(), _>(NotDone::Refused);
-    let trip =
-        Script::new("trip").stage([Act::undoable("hotel", book, cancel)]).stage([Act::pivot("card", charge)]);
+    let trip = Script::postcard("trip")
+        .stage([Act::undoable("hotel", book, cancel)])
+        .stage([Act::pivot("card", charge)]);
 
     let config = saga::Config::new(OWN, vec![trip.plan()]);
     let begin = || trip.begin(&100).unwrap();

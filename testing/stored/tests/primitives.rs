@@ -212,7 +212,7 @@ fn assert_compensations_get_their_inputs(data: &str) {
         Ok(())
     };
 
-    let script = Script::new("vm")
+    let script = Script::postcard("vm")
         .stage([Act::undoable("id", refuse, |_, _| async { Ok(()) })])
         .stage([Act::undoable_with_takes("disk", create, delete).takes("id")])
         .stage([Act::pivot("boot", refuse)]);

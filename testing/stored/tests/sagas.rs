@@ -24,7 +24,7 @@ fn script<R: Serialize + DeserializeOwned + Send + 'static>() -> Script<(), Orde
     let release = |(), _| async { Err("no response".into()) };
     let pay = |(), job: Job<Order, Vec<R>>| async move { Ok((job.input.cents, job.takes)) };
 
-    Script::new("order")
+    Script::postcard("order")
         .stage([Act::undoable("stock", reserve, release).indexed(|order| order.items.len())])
         .stage([Act::pivot("pay", pay).takes("stock").attempts_max(3).call_timeout(Duration::from_secs(600))])
 }

@@ -75,7 +75,7 @@ fn open_sagas_finish_in_both_formats() {
         r#"release Some("drill reserved")"#,
     ];
     for data in POSTCARD {
-        assert_eq!(finish(data, Script::new("order")).unwrap(), expected, "{data}");
+        assert_eq!(finish(data, Script::postcard("order")).unwrap(), expected, "{data}");
     }
     for data in JSON {
         assert_eq!(finish(data, Script::json("order")).unwrap(), expected, "{data}");
@@ -84,7 +84,7 @@ fn open_sagas_finish_in_both_formats() {
 
 #[test]
 fn a_script_with_the_other_format_does_not_start() {
-    for started in [finish(POSTCARD[0], Script::json("order")), finish(JSON[0], Script::new("order"))] {
+    for started in [finish(POSTCARD[0], Script::json("order")), finish(JSON[0], Script::postcard("order"))] {
         assert!(matches!(started, Err(RecoverError::PlanChanged { .. })), "{started:?}");
     }
 }

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use bytes::Bytes;
 use quorate_machine::{NodeId, Tag};
-use quorate_txn::saga::{Command, Config, Event, Key, Plan, Report, Run, Saga, Sagas, Step};
+use quorate_txn::saga::{Command, Config, Event, Key, Plan, Report, Run, SagaId, Sagas, Step};
 
 use crate::running::{Node, copy, start, stop};
 
@@ -17,7 +17,7 @@ fn node(data: &Path) -> Vec<Node<Sagas>> {
 }
 
 fn key(saga: u64, step: u32) -> Key {
-    Key { saga: Saga { node: NodeId(1), number: saga }, step, undo: false }
+    Key { saga: SagaId { node: NodeId(1), number: saga }, step, undo: false }
 }
 
 /// Expects this call, and does it.

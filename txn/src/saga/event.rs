@@ -10,14 +10,13 @@ use crate::id::{self, ParseIdError};
 /// The id of a saga.
 ///
 /// ```
-/// use quorate_txn::saga::executor::{NodeId, Saga};
+/// use quorate_txn::saga::executor::{NodeId, SagaId};
 ///
-/// assert_eq!("n1-7".parse(), Ok(Saga { node: NodeId(1), number: 7 }));
+/// assert_eq!("n1-7".parse(), Ok(SagaId { node: NodeId(1), number: 7 }));
 /// ```
-#[doc(alias = "SagaId")]
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-pub struct Saga {
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize), serde(rename = "Saga"))]
+pub struct SagaId {
     /// The node that runs it.
     pub node: NodeId,
     /// That node's sequence number.
@@ -40,7 +39,7 @@ pub struct Saga {
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Key {
     /// The saga.
-    pub saga: Saga,
+    pub saga: SagaId,
     /// The position of the step in its plan, from 0. Each index of an indexed step has its own.
     pub step: u32,
     /// Whether the call is the step's compensation rather than its action.
@@ -48,7 +47,7 @@ pub struct Key {
     pub undo: bool,
 }
 
-impl fmt::Display for Saga {
+impl fmt::Display for SagaId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}-{}", self.node, self.number)
     }
@@ -60,7 +59,7 @@ impl fmt::Display for Key {
     }
 }
 
-impl FromStr for Saga {
+impl FromStr for SagaId {
     type Err = ParseIdError;
 
     fn from_str(text: &str) -> Result<Self, ParseIdError> {

@@ -12,7 +12,7 @@ use quorate_machine::{
 use super::{
     config::{Config, ConfigError},
     error::RecoverError,
-    event::{Key, Refusal, Report, Saga},
+    event::{Key, Refusal, Report, SagaId},
     executor::{self, Executor},
     record::{Image, Record},
 };
@@ -153,7 +153,7 @@ pub enum Event {
         /// The caller's tag.
         tag: Tag,
         /// Its id.
-        saga: Saga,
+        saga: SagaId,
     },
     /// Make this call, and respond with [`Command::Report`].
     Run(Run),
@@ -167,7 +167,7 @@ pub enum Event {
     /// A saga has ended. A crash can duplicate or lose this event; a saga that no longer runs has ended.
     Ended {
         /// Its id.
-        saga: Saga,
+        saga: SagaId,
         /// `true` if all its steps are done, and `false` if it was compensated.
         is_done: bool,
     },

@@ -10,7 +10,7 @@ use super::{
     call::Call,
     compiled_plan::CompiledPlan,
     config::Config,
-    event::{Refusal, Saga},
+    event::{Refusal, SagaId},
     executor::{Entry, Executor, Failure, Outcome, Results, Status},
     record::{End, Record},
     slots::Slots,
@@ -19,7 +19,7 @@ use super::{
 /// The state of an open saga.
 #[derive(Clone, Debug, Hash)]
 pub(super) struct Open {
-    pub(super) name: Saga,
+    pub(super) name: SagaId,
     pub(super) compiled: Arc<CompiledPlan>,
     pub(super) input: Bytes,
     /// The steps of the stages that have begun.
@@ -96,7 +96,7 @@ impl Shared {
 }
 
 impl Open {
-    pub(super) const fn new(name: Saga, compiled: Arc<CompiledPlan>, input: Bytes) -> Self {
+    pub(super) const fn new(name: SagaId, compiled: Arc<CompiledPlan>, input: Bytes) -> Self {
         Self {
             name,
             compiled,

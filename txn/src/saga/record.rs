@@ -68,12 +68,12 @@ pub struct Image {
     /// The number of the latest saga; 0 if none has begun.
     pub begun: u64,
     /// The open sagas, by number.
-    pub sagas: BTreeMap<u64, Kept>,
+    pub sagas: BTreeMap<u64, StoredSaga>,
 }
 
 /// The durable state of one saga.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct Kept {
+pub struct StoredSaga {
     /// The name of its plan.
     pub plan: Cow<'static, str>,
     /// A hash of the plan.
@@ -124,7 +124,7 @@ impl Image {
                     return Err(RecordError::Gap { number, before: self.begun });
                 }
                 self.begun = number;
-                self.sagas.insert(number, Kept { plan, fingerprint, input, steps: Vec::new() });
+                self.sagas.insert(number, StoredSaga { plan, fingerprint, input, steps: Vec::new() });
             }
             Record::Step { number, step, end } => {
                 let saga = self.sagas.get_mut(&number).ok_or(RecordError::NotOpen { number })?;

@@ -8,16 +8,20 @@ use super::{
     call::{Call, State},
     compiled_plan::CompiledPlan,
     decoder::Mismatch,
-    event::Saga,
+    event::SagaId,
     executor::{Executor, Failure},
     open::{Open, Progress, Shared},
     plan::{Plan, Step},
-    record::{End, Kept},
+    record::{End, StoredSaga},
 };
 
 impl Open {
     /// Rebuilds a saga from its records. They must fit the steps and the types of the plan.
-    pub(super) fn recovered(name: Saga, compiled: Arc<CompiledPlan>, kept: Kept) -> Result<Self, Mismatch> {
+    pub(super) fn recovered(
+        name: SagaId,
+        compiled: Arc<CompiledPlan>,
+        kept: StoredSaga,
+    ) -> Result<Self, Mismatch> {
         let plan = &compiled.plan;
         if compiled.fingerprint != kept.fingerprint || kept.steps.len() > plan.steps().len() {
             return Err(Mismatch::default());

@@ -22,12 +22,12 @@ enum Request {
     Closed,
 }
 
-/// This stands for a table in your database. `ask` and `withdraw` change the same row, so both use `job.key`.
+/// This stands for a table in your database. `ask` and `withdraw` change the same row, so both use `job.resource`.
 type Requests = Arc<Mutex<BTreeMap<Key, Request>>>;
 
 async fn ask(requests: Requests, job: Job<Order>) -> Result<String, NotDone> {
     let mut requests = requests.lock().unwrap();
-    let request = requests.entry(job.key).or_insert(Request::Open);
+    let request = requests.entry(job.resource).or_insert(Request::Open);
     if matches!(request, Request::Open) && SystemTime::now() > job.input.approve_by {
         *request = Request::Closed;
     }
@@ -40,7 +40,7 @@ async fn ask(requests: Requests, job: Job<Order>) -> Result<String, NotDone> {
 }
 
 async fn withdraw(requests: Requests, job: Job<Order, Option<String>>) -> Result<(), NotDone> {
-    requests.lock().unwrap().insert(job.key, Request::Closed);
+    requests.lock().unwrap().insert(job.resource, Request::Closed);
     Ok(())
 }
 

@@ -11,9 +11,10 @@ fn a_stuck_call_is_listed_with_its_last_error() -> Result<(), Box<dyn std::error
     let errors = Arc::new(Mutex::new(BTreeMap::<Key, String>::new()));
     let last_errors = Arc::clone(&errors);
     let charge = |(), _: Job<()>| async { Err::<u64, _>("connection refused".into()) };
-    let script = Script::new("order").stage([Act::pivot("charge", charge)]).on_error(move |key, error| {
-        last_errors.lock().unwrap().insert(key, error.to_string());
-    });
+    let script =
+        Script::postcard("order").stage([Act::pivot("charge", charge)]).on_error(move |key, error| {
+            last_errors.lock().unwrap().insert(key, error.to_string());
+        });
 
     let node = NodeId(1);
     let mut lab = Lab::<Executor>::new();

@@ -4,7 +4,7 @@
 use std::{fs, io::Write, path::Path, process::ExitCode};
 
 use quorate_sim::harness::{Process, child, run_if_child, run_tests, test};
-use quorate_txn::saga::Saga;
+use quorate_txn::saga::SagaId;
 
 #[path = "../../examples/durable_saga.rs"]
 mod example;
@@ -65,7 +65,7 @@ impl Example {
     }
 
     /// Starts a saga for Ann, and returns its id.
-    fn start_trip(&self) -> Saga {
+    fn start_trip(&self) -> SagaId {
         self.0.send("start ann");
         let line = self.0.line();
         line.strip_suffix(" started").unwrap().parse().unwrap()
@@ -89,7 +89,7 @@ fn a_cancellation_survives_a_kill(wal: &Path) {
     process.ask(format!("done {saga}-1-undo"), &[&format!("{saga}-0-undo: compensate hotel for ann")]);
     process.ask(format!("done {saga}-0-undo"), &[&format!("{saga} is compensated")]);
 
-    let next = Saga { number: saga.number + 1, ..saga };
+    let next = SagaId { number: saga.number + 1, ..saga };
     process.ask("start bob", &[&format!("{next} started")]);
 }
 
@@ -156,7 +156,7 @@ fn a_start_writes_the_wal_again(wal: &Path) {
     Example::start(wal).expect(&[&format!("{saga}-0: run hotel for ann")]);
 
     fs::write(unsynced, [0; 100]).unwrap();
-    let next = Saga { number: saga.number + 1, ..saga };
+    let next = SagaId { number: saga.number + 1, ..saga };
     Example::start(wal)
         .ask("start bob", &[&format!("{saga}-0: run hotel for ann"), &format!("{next} started")]);
 }

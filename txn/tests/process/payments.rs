@@ -57,7 +57,7 @@ fn serve_with<R: Debug + Serialize + DeserializeOwned + Send + 'static>(
 ) -> Result<(), Box<dyn Error>> {
     let charge = |(), job: Job<String>| async move { Ok(serde_json::from_str::<R>(&job.input)?) };
     let ship = |(), job: Job<String, R>| {
-        println!("{} ships {:?}", job.key, job.takes);
+        println!("{} ships {:?}", job.resource, job.takes);
         ready(Err::<(), _>(NotDone::pending()))
     };
     let script = Script::json("order")

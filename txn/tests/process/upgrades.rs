@@ -28,7 +28,7 @@ where
     let reserve = |(), _: Job<I>| async { Ok(()) };
     let release = |(), _| async { Err("the warehouse is down".into()) };
     let ask = |(), job: Job<I>| async move {
-        println!("{} waits", job.key);
+        println!("{} waits", job.resource);
         Err::<String, _>(NotDone::pending())
     };
     let charge = |(), job: Job<I, String>| async move {
@@ -36,7 +36,7 @@ where
         Ok(())
     };
 
-    Script::new(name)
+    Script::postcard(name)
         .stage([Act::undoable("stock", reserve, release)])
         .stage([Act::undoable("approval", ask, |(), _| async { Ok(()) }).call_timeout(approval_timeout)])
         .stage([Act::pivot("charge", charge).takes("approval")])

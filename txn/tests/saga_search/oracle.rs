@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use quorate_txn::saga::executor::{Bytes, Failure, Key, Outcome, Run, Saga};
+use quorate_txn::saga::executor::{Bytes, Failure, Key, Outcome, Run, SagaId};
 
 use super::{
     design::{Design, Kind, StepSpec},
@@ -13,16 +13,16 @@ use super::{
 
 #[derive(Debug, Default)]
 pub(super) struct Oracle {
-    sagas: BTreeMap<Saga, History>,
+    sagas: BTreeMap<SagaId, History>,
     /// The sagas whose cancellation was accepted.
-    cancelled: BTreeSet<Saga>,
+    cancelled: BTreeSet<SagaId>,
     /// The calls whose settlement was confirmed.
     settled: BTreeSet<Key>,
 }
 
 #[derive(Debug)]
 struct History {
-    id: Saga,
+    id: SagaId,
     plan: &'static str,
     input: Bytes,
     steps: Vec<StepSpec>,
@@ -75,7 +75,7 @@ impl History {
 
 impl Oracle {
     /// A crash can precede `Started` although the saga is durable, so any event can be the first one.
-    fn history(&mut self, id: Saga, design: &Design, input: &Bytes) -> &mut History {
+    fn history(&mut self, id: SagaId, design: &Design, input: &Bytes) -> &mut History {
         let history = self.sagas.entry(id).or_insert_with(|| History {
             id,
             plan: design.name,
@@ -89,12 +89,12 @@ impl Oracle {
         history
     }
 
-    pub(super) fn on_started(&mut self, id: Saga, design: &Design, input: &Bytes) {
+    pub(super) fn on_started(&mut self, id: SagaId, design: &Design, input: &Bytes) {
         assert!(!self.sagas.contains_key(&id), "the id {id} is reused");
         self.history(id, design, input);
     }
 
-    pub(super) fn on_cancel_accepted(&mut self, id: Saga) {
+    pub(super) fn on_cancel_accepted(&mut self, id: SagaId) {
         self.cancelled.insert(id);
     }
 
@@ -165,7 +165,7 @@ impl Oracle {
 
 /// An `Event::Ended`, with the design of its plan.
 pub(super) struct Ending<'a> {
-    pub(super) id: Saga,
+    pub(super) id: SagaId,
     pub(super) design: &'a Design,
     pub(super) input: &'a Bytes,
     pub(super) outcome: &'a Outcome,

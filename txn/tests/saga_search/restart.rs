@@ -3,7 +3,7 @@
 use quorate_sim::harness::pick;
 use quorate_txn::saga::{
     End,
-    executor::{Image, RecoverError, Saga},
+    executor::{Image, RecoverError, SagaId},
 };
 
 use super::{
@@ -70,7 +70,7 @@ impl World {
         *value = bytes.into();
 
         let started = Process::start(designs.to_vec(), &changed, self.now, &mut self.rng);
-        let saga = Saga { node: NODE, number };
+        let saga = SagaId { node: NODE, number };
         if design.format == Format::Json {
             let error = started.err().expect("a value has changed").to_string();
             assert!(error.starts_with(&format!("saga {saga} follows plan script, whose types")), "{error}");
@@ -107,7 +107,7 @@ impl World {
             return if is_removed { None } else { Some(process) };
         };
 
-        let saga = Saga { node: NODE, number };
+        let saga = SagaId { node: NODE, number };
         assert_eq!(started.err(), Some(RecoverError::PlanChanged { saga, plan: before.name.to_owned() }));
         if has_other_format {
             self.marks.insert(marks::FORMAT_CHANGED);

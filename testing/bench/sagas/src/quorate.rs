@@ -88,7 +88,7 @@ fn script<T: Value>(format: Format, steps: usize, value: T) -> (Script<(), ()>, 
 
     let empty = match format {
         Format::Json => Script::json("long"),
-        Format::Postcard => Script::new("long"),
+        Format::Postcard => Script::postcard("long"),
     };
 
     let mut previous = "0";

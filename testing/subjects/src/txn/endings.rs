@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_sim::{Invariant, Step, StepKind, Subject, View};
-use quorate_txn::saga::{Saga, executor, legacy};
+use quorate_txn::saga::{SagaId, executor, legacy};
 
 use super::{trips::Trips, vms::Vms};
 use crate::observe::events;
@@ -15,15 +15,15 @@ const NAME: &str = "each saga ends in one way";
 /// Each saga that has started or made a call ends. Only a restart repeats its outcome, and none changes it.
 #[derive(Debug, Default)]
 pub(super) struct SagasEnd {
-    open: BTreeSet<Saga>,
+    open: BTreeSet<SagaId>,
     /// For each saga that has ended, whether it has completed or was compensated.
-    has_completed: BTreeMap<Saga, bool>,
+    has_completed: BTreeMap<SagaId, bool>,
     /// The sagas that have ended since the latest start of their node.
-    ended_since_start: BTreeSet<Saga>,
+    ended_since_start: BTreeSet<SagaId>,
 }
 
 impl SagasEnd {
-    fn on_started(&mut self, saga: Saga) -> Result<(), String> {
+    fn on_started(&mut self, saga: SagaId) -> Result<(), String> {
         if self.open.contains(&saga) || self.has_completed.contains_key(&saga) {
             return Err(format!("the id of the new saga {saga} is already in use"));
         }
@@ -33,13 +33,13 @@ impl SagasEnd {
     }
 
     /// A crash can precede `Started` although the saga is durable. It then resumes with a call.
-    fn on_call(&mut self, saga: Saga) {
+    fn on_call(&mut self, saga: SagaId) {
         if !self.has_completed.contains_key(&saga) {
             self.open.insert(saga);
         }
     }
 
-    fn on_ended(&mut self, saga: Saga, has_completed: bool) -> Result<(), String> {
+    fn on_ended(&mut self, saga: SagaId, has_completed: bool) -> Result<(), String> {
         if self.ended_since_start.contains(&saga) {
             return Err(format!("{saga} has ended twice without a restart"));
         }

@@ -1,10 +1,10 @@
-//! Saga scripts with a type mismatch: the step that charges a price uses another type for it than the step
+//! SagaId scripts with a type mismatch: the step that charges a price uses another type for it than the step
 //! that returns it.
 #![allow(deprecated, reason = "this is the compatibility test of `Sagas`")]
 
 use bytes::Bytes;
 use quorate_machine::Rng;
-use quorate_txn::saga::{Act, Command, Job, Plan, Report, Run, Saga, Script};
+use quorate_txn::saga::{Act, Command, Job, Plan, Report, Run, SagaId, Script};
 use serde::{Serialize, de::DeserializeOwned};
 
 /// The input of an order is its price.
@@ -21,7 +21,7 @@ where
     let charge = |(), job: Job<i8, Taken>| async move { Ok(job.takes.into() == i64::from(job.input)) };
     let price = Act::undoable("price", price, |(), _| async { Ok(()) });
     let charge = Act::undoable("charge", charge, |(), _| async { Ok(()) });
-    Script::new(name).stage([price]).stage([charge.takes("price")])
+    Script::postcard(name).stage([price]).stage([charge.takes("price")])
 }
 
 const NAMES: [&str; 3] = ["wide", "byte", "sign"];
@@ -49,7 +49,7 @@ pub(super) fn start(rng: &mut Rng) -> Command {
 }
 
 /// Whether an operator reports the price of this order, without the encoding of its script.
-pub(super) const fn is_priced_by_hand(saga: Saga) -> bool {
+pub(super) const fn is_priced_by_hand(saga: SagaId) -> bool {
     saga.number % 4 == 0
 }
 

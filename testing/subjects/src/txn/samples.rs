@@ -12,7 +12,7 @@ use quorate_sim::{
 use quorate_txn::{
     commit::{self, Body, Commit, Outcome, Txn, Vote, Wal, WalId},
     saga::{
-        self, End, Key, Report, Saga,
+        self, End, Key, Report, SagaId,
         executor::{self, Executor},
     },
     three_phase::{self, Site, State},
@@ -189,7 +189,7 @@ impl Scripted for Transfers {
 /// One of the few calls that the property tests use.
 fn random_key(g: &mut Gen, open: usize) -> Key {
     let number = 1 + below(g, open as u64 + 2);
-    let saga = Saga { node: if below(g, 16) == 0 { some_node(g, 5) } else { NodeId(1) }, number };
+    let saga = SagaId { node: if below(g, 16) == 0 { some_node(g, 5) } else { NodeId(1) }, number };
     Key { saga, step: u32::try_from(below(g, 6)).unwrap_or(0), undo: below(g, 4) == 0 }
 }
 

@@ -2,7 +2,7 @@
 
 use quorate_txn::saga::{
     End,
-    executor::{Bytes, Command, Event, Key, Record, Refusal, Report, Saga, Tag},
+    executor::{Bytes, Command, Event, Key, Record, Refusal, Report, SagaId, Tag},
 };
 
 use super::{
@@ -171,7 +171,7 @@ impl Model {
         Ok(Some(Deferred { number, response: Event::Noted { tag } }))
     }
 
-    fn cancel(&mut self, tag: Tag, id: Saga) -> Result<Option<Deferred>, Refusal> {
+    fn cancel(&mut self, tag: Tag, id: SagaId) -> Result<Option<Deferred>, Refusal> {
         let has_started = |saga: &&mut OpenSaga| saga.id == id && saga.phase != Phase::Starting;
         let Some(saga) = self.sagas.values_mut().find(has_started) else {
             return self.reject(marks::UNKNOWN_SAGA, Refusal::UnknownSaga);

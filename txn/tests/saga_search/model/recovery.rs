@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 
 use quorate_txn::saga::{
-    End, Kept,
+    End, StoredSaga,
     executor::{Config, Image, Ticket, Time},
 };
 
@@ -35,7 +35,7 @@ impl Model {
 }
 
 impl OpenSaga {
-    fn recover(number: u64, kept: &Kept, designs: &[Design], cx: &Context) -> Self {
+    fn recover(number: u64, kept: &StoredSaga, designs: &[Design], cx: &Context) -> Self {
         let design = designs.iter().find(|design| design.name == kept.plan).expect("the plan is known");
         let mut saga = Self::new(number, design, &kept.input).expect("the input is valid");
         saga.ends[..kept.steps.len()].clone_from_slice(&kept.steps);

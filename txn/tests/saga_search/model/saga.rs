@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use quorate_txn::saga::{
     End,
-    executor::{Bytes, Failure, Key, Outcome, Record, Results, Saga},
+    executor::{Bytes, Failure, Key, Outcome, Record, Results, SagaId},
 };
 
 use super::{
@@ -20,7 +20,7 @@ use super::{
 
 #[derive(Debug)]
 pub(super) struct OpenSaga {
-    pub(super) id: Saga,
+    pub(super) id: SagaId,
     pub(super) plan: &'static str,
     pub(super) is_script: bool,
     pub(super) format: Format,
@@ -64,7 +64,7 @@ impl OpenSaga {
     pub(super) fn new(number: u64, design: &Design, input: &Bytes) -> Option<Self> {
         let steps = design.steps(input)?;
         Some(Self {
-            id: Saga { node: NODE, number },
+            id: SagaId { node: NODE, number },
             plan: design.name,
             is_script: design.form == Form::Script,
             format: design.format,

@@ -55,7 +55,7 @@ impl TypedScript {
         let on_error = move |key, _| sender.send(key).expect("the receiver lives as long as the script");
 
         let empty = match design.format {
-            Format::Postcard => Script::new(design.name),
+            Format::Postcard => Script::postcard(design.name),
             Format::Json => Script::json(design.name),
         };
         let mut script = empty.on_error(on_error);
@@ -228,7 +228,7 @@ fn act_that_takes<T: Serialize + DeserializeOwned + 'static>(spec: &ActSpec) -> 
     let step = spec.name;
     let action = move |context: Context, job: Job<Order, T>| {
         context.record(Function::Action { step }, &job);
-        respond(context.answer, job.attempt, value_for(job.key))
+        respond(context.answer, job.attempt, value_for(job.resource))
     };
     let undo = move |context: Context, job: Job<Order, Option<u64>>| {
         context.record(Function::Compensation { step }, &job);
