@@ -82,7 +82,7 @@ impl<M: Durable, A: App<M>> Driver<M, A> {
         loop {
             self.perform_effects().await?;
 
-            // Only now that all events are handled: a checkpoint omits what has ended, such as a saga.
+            // The stepper takes a checkpoint only while no event is queued.
             if self.is_checkpoint_due {
                 self.checkpoint().await?;
             }
@@ -119,6 +119,7 @@ impl<M: Durable, A: App<M>> Driver<M, A> {
             records = all;
             Ok(())
         })?;
+        let Some(ticket) = ticket else { return Ok(()) };
 
         self.checkpoints += 1;
         self.is_checkpoint_due = false;

@@ -50,6 +50,11 @@ impl<T> TwoStacks<T> {
         self.front.pop()
     }
 
+    /// The items, oldest first.
+    pub(crate) fn iter(&self) -> impl Iterator<Item = &T> {
+        self.front.iter().rev().chain(&self.back)
+    }
+
     pub(crate) fn retain(&mut self, keep: impl Fn(&T) -> bool) {
         self.front.retain(&keep);
         self.back.retain(&keep);

@@ -99,25 +99,36 @@ fn the_timeout_is_always_valid_for_a_socket() {
 #[test]
 fn a_checkpoint_replaces_the_queued_records_and_keeps_the_other_effects() {
     let mut node = Stepper::new(Note::default());
-    node.receive(NOW, PEER, "a");
     let tag = node.submit(NOW, (PEER, "b"));
+    assert_eq!(node.poll(NOW), Some(Effect::Emit(Event::Sent(tag))));
+    node.receive(NOW, PEER, "a");
     let mut wal = Vec::new();
     let ticket = node.checkpoint(|records| {
         wal = records;
         Ok::<(), ()>(())
     });
     node.receive(NOW, PEER, "c");
-    node.persisted(NOW, ticket.expect("written"));
+    node.persisted(NOW, ticket.expect("written").expect("no event is queued"));
     assert_eq!(wal, ["a"]);
     assert_eq!(
         drain(&mut node),
         [
-            Effect::Emit(Event::Sent(tag)),
             Effect::Send { to: PEER, message: "b" },
             Effect::Persist { ticket: Some(Ticket(2)), record: "c" },
             Effect::Emit(Event::Noted("a")),
         ]
     );
+}
+
+#[test]
+fn a_checkpoint_waits_for_the_queued_events() {
+    let mut node = Stepper::new(Note::default());
+    node.receive(NOW, PEER, "a");
+    node.submit(NOW, (PEER, "b"));
+    assert_eq!(node.checkpoint(|_| Err("the WAL was replaced")), Ok(None));
+
+    assert_eq!(drain(&mut node).len(), 3);
+    assert_eq!(node.checkpoint(|_| Ok::<(), ()>(())), Ok(Some(Ticket(1))));
 }
 
 #[test]
@@ -220,8 +231,12 @@ fn effects_keep_their_order_in_any_sequence_of_calls() {
                 model.step();
             }
             3 => {
-                node.checkpoint(|_| Ok::<(), ()>(())).expect("written");
-                model.effects.retain(|effect| !matches!(effect, Effect::Persist { .. }));
+                let ticket = node.checkpoint(|_| Ok::<(), ()>(())).expect("written");
+                let has_event = model.effects.iter().any(|effect| matches!(effect, Effect::Emit(_)));
+                assert_eq!(ticket.is_none(), has_event);
+                if !has_event {
+                    model.effects.retain(|effect| !matches!(effect, Effect::Persist { .. }));
+                }
             }
             _ => assert_eq!(node.poll(NOW), model.poll()),
         }

@@ -71,7 +71,7 @@ fn lines_after_joining(confirmed: Confirmed) -> usize {
     let mut now = Time::ZERO;
     if confirmed == Confirmed::EmptyCheckpoint {
         let Ok(ticket) = new.checkpoint(|_| Ok::<_, Infallible>(()));
-        new.persisted(now, ticket);
+        new.persisted(now, ticket.unwrap());
     }
 
     let mut is_first_ticket = true;
