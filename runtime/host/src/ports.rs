@@ -21,6 +21,11 @@ pub(crate) struct Ports<A: Application> {
     pub(crate) peers: Peers,
     pub(crate) message_bytes_max: u32,
     pub(crate) metrics: Arc<Metrics>,
+    /// Whether this turn has emitted an event.
+    pub(crate) has_emitted: bool,
+    /// Whether the records of this turn wait for [`Application::on_turn_end`]. A record without a ticket that follows an
+    /// event may keep a restart from repeating that event.
+    pub(crate) holds_records: bool,
 }
 
 impl<A: Application> Ports<A> {
@@ -31,9 +36,15 @@ impl<A: Application> Ports<A> {
         match effect {
             Effect::Send { to, message } => self.send(to, &message),
             Effect::Persist { ticket, record } => {
+                if ticket.is_none() && self.has_emitted {
+                    self.holds_records = true;
+                }
                 self.journal.persist::<RecordOf<A>, A::Codec>(ticket, record)?;
             }
-            Effect::Emit(event) => self.application.on_event(now, event, &mut self.commands),
+            Effect::Emit(event) => {
+                self.has_emitted = true;
+                self.application.on_event(now, event, &mut self.commands);
+            }
         }
         Ok(())
     }
@@ -63,11 +74,18 @@ impl<A: Application> Ports<A> {
     /// Sends off everything that this turn has collected: one batch to the disk, one wake-up per peer, one
     /// call of the application.
     pub(crate) fn flush(&mut self) {
-        self.journal.flush();
+        if !self.holds_records {
+            self.journal.flush();
+        }
         self.change_peers();
         self.peers.follow_advertisements();
         self.peers.flush();
         self.application.on_turn_end();
+
+        self.journal.flush();
+        self.has_emitted = false;
+        self.holds_records = false;
+
         self.metrics.journal_bytes.set(self.journal.journal_bytes());
         self.metrics.journal_queued_bytes.set(self.journal.queued_bytes() as u64);
     }

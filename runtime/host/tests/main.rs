@@ -15,6 +15,7 @@ mod common;
 mod dialer;
 mod fairness;
 mod folder;
+mod last_events;
 mod leftover;
 mod network;
 mod old_copies;

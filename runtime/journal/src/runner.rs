@@ -28,6 +28,10 @@ const INPUTS_PER_TURN_MAX: usize = 512;
 ///
 /// The inputs that are ready share a sync. Such a batch is limited by their number, not by their size, so limit the
 /// bytes of your commands in flight.
+///
+/// Handle each event before you ask for the next output. A crash then cannot lose an event that the state machine emits
+/// only until it has recorded so, such as the outcome of a saga. The runner takes a checkpoint only when you come back
+/// after the last output, and holds a record without a ticket until then if it follows an event.
 pub struct Runner<M: Durable, C = Postcard> {
     machine: M,
     out: OutboxOf<M>,
@@ -38,6 +42,10 @@ pub struct Runner<M: Durable, C = Postcard> {
     /// Commands that were submitted on the runner's own thread.
     commands: VecDeque<(Tag, M::Command)>,
     outputs: VecDeque<OutputOf<M>>,
+    /// Whether the latest turn has emitted an event.
+    has_emitted: bool,
+    /// Whether the records of that turn wait until the caller has handled its outputs.
+    holds_records: bool,
     queue_bytes_max: usize,
     epoch: Instant,
     has_ended: bool,
@@ -107,6 +115,8 @@ where
             requests,
             commands: VecDeque::new(),
             outputs: VecDeque::new(),
+            has_emitted: false,
+            holds_records: false,
             queue_bytes_max,
             epoch: Instant::now(),
             has_ended: false,
@@ -197,17 +207,30 @@ where
             if let Err(error) = self.turn(deadline) {
                 self.end();
                 self.outputs.clear();
+                self.holds_records = false;
                 return Err(error);
             }
             if deadline.is_some_and(|deadline| deadline <= Instant::now()) {
                 break;
             }
         }
+
+        let is_last_output_handled = self.has_ended && self.outputs.is_empty();
+        if is_last_output_handled && self.holds_records {
+            self.holds_records = false;
+            self.journal.finish()?;
+        }
         Ok(())
     }
 
     /// Waits for an input, passes all that have arrived to the machine, and its records to the journal.
     fn turn(&mut self, deadline: Option<Instant>) -> Result<(), RunError> {
+        // A turn begins only when the caller has handled all earlier outputs.
+        self.has_emitted = false;
+        self.holds_records = false;
+        self.journal.flush();
+        self.journal.checkpoint_if_due::<M, C>(&self.machine);
+
         let has_capacity = self.journal.wait_for_capacity(self.queue_bytes_max, deadline);
         if !has_capacity {
             return Ok(());
@@ -225,8 +248,7 @@ where
             may_wait = false;
             let Some(request) = request else { break };
             if let Request::Stop = request {
-                self.end();
-                return self.journal.finish();
+                return self.stop();
             }
             self.take(request)?;
         }
@@ -238,9 +260,19 @@ where
             self.step(Input::Wake)?;
         }
 
-        self.journal.flush();
-        self.journal.checkpoint_if_due::<M, C>(&self.machine);
+        if !self.holds_records {
+            self.journal.flush();
+        }
         Ok(())
+    }
+
+    /// Closes the journal, unless its last records have to wait for the caller.
+    fn stop(&mut self) -> Result<(), RunError> {
+        self.end();
+        if self.holds_records {
+            return Ok(());
+        }
+        self.journal.finish()
     }
 
     /// Returns the next input, or `None` at the machine's deadline or at the caller's.
@@ -276,9 +308,17 @@ where
     fn route_effects(&mut self) -> Result<(), RunError> {
         for effect in self.out.drain() {
             match effect {
-                Effect::Persist { ticket, record } => self.journal.persist::<_, C>(ticket, record)?,
+                Effect::Persist { ticket, record } => {
+                    if ticket.is_none() && self.has_emitted {
+                        self.holds_records = true;
+                    }
+                    self.journal.persist::<_, C>(ticket, record)?;
+                }
                 Effect::Send { to, message } => self.outputs.push_back(Output::Send { to, message }),
-                Effect::Emit(event) => self.outputs.push_back(Output::Emit(event)),
+                Effect::Emit(event) => {
+                    self.has_emitted = true;
+                    self.outputs.push_back(Output::Emit(event));
+                }
             }
         }
         Ok(())

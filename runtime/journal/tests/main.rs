@@ -12,6 +12,7 @@
 
 mod damaged_files;
 mod folder;
+mod last_events;
 mod panics;
 mod power_failure;
 mod read_only;

@@ -13,6 +13,7 @@ extern crate quorate_host_mutants as quorate_host;
 mod tests {
     pub(crate) mod common;
     pub(crate) mod dialer;
+    pub(crate) mod last_events;
     pub(crate) mod leftover;
     pub(crate) mod network;
     pub(crate) mod old_copies;

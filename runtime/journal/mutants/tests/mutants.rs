@@ -15,6 +15,7 @@ extern crate quorate_journal_mutants as quorate_journal;
 mod tests {
     pub(crate) mod damaged_files;
     pub(crate) mod folder;
+    pub(crate) mod last_events;
     pub(crate) mod power_failure;
     pub(crate) mod read_only;
     pub(crate) mod recovery;
