@@ -3,6 +3,7 @@
 //! Each saga has at most one timer, which may fire too early, because a call that is reported in time does
 //! not update it. When it fires, the saga checks which of its calls are due.
 
+use alloc::{boxed::Box, string::String};
 use core::{
     hash::{Hash, Hasher},
     iter, mem,
@@ -32,6 +33,8 @@ pub(super) struct Call {
     /// The number of attempts since the node started.
     pub(super) attempt: u32,
     pub(super) state: State,
+    /// Why it was last retried.
+    pub(super) last_error: Option<Box<str>>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -79,10 +82,11 @@ impl Call {
             wait: Wait::NotOver,
             attempt: 0,
             state: State::Queued,
+            last_error: None,
         }
     }
 
-    pub(super) const fn resumed(undo: bool) -> Self {
+    pub(super) fn resumed(undo: bool) -> Self {
         Self { is_resumed: true, ..Self::new(undo) }
     }
 
@@ -146,13 +150,11 @@ impl Open {
     ) -> Result<(), Refusal> {
         let plan = &self.compiled.plan;
         let step = &plan.steps()[key.step as usize];
-        if completion.step != step.name {
+        if completion.step != step.name || key.undo {
             return Err(Refusal::OtherCall);
         }
 
-        // The result of a compensation is ignored, so its type does not matter.
-        let decoder = if key.undo { Decoder::ANY } else { step.decoder };
-        if !decoder.reads_like(completion.given, plan.format, result) {
+        if !step.decoder.reads_like(completion.given, plan.format, result) {
             return Err(Refusal::InvalidResult);
         }
         Ok(())
@@ -167,6 +169,7 @@ impl Open {
                 index: self.compiled.plan.steps()[step].index,
                 attempts: call.attempt,
                 is_stuck: call.is_stuck,
+                last_error: call.last_error.as_deref().map(String::from),
             })
         })
     }
@@ -219,6 +222,7 @@ impl Open {
         shared.slots.take(name);
         self.set_timer(until, shared);
 
+        let times_out_at = self.times_out_at(step, shared).unwrap_or(until);
         out.emit(Event::Run(Run {
             key: self.key(step, undo),
             plan: self.compiled.plan.name(),
@@ -232,6 +236,7 @@ impl Open {
                 self.results(self.compiled.takes(step))
             },
             attempt,
+            timeout: times_out_at.since(shared.clock.latest()),
         }));
     }
 
@@ -297,7 +302,7 @@ impl Open {
     fn on_overdue(&mut self, step: usize, shared: &mut Shared, out: &mut OutboxOf<Executor>) {
         let Some(at) = self.times_out_at(step, shared) else { return };
         if at <= shared.clock.latest() {
-            self.end_attempt(step, &Report::Unknown, shared, out);
+            self.end_attempt(step, &Report::Unknown("the call has timed out".into()), shared, out);
             return;
         }
 
@@ -329,7 +334,7 @@ impl Open {
         // A compensable step waits only once. That also holds between attempts: otherwise a service that is
         // slower than the node's timeout could be called forever.
         if self.call_of(key).is_some_and(|call| call.wait == Wait::CalledAgain) {
-            self.expire(step, shared, out);
+            self.expire(step, "the wait for its result has timed out".into(), shared, out);
             return;
         }
 
@@ -338,7 +343,7 @@ impl Open {
         // Compensation does not wait for a pending action.
         let is_abandoned = self.is_compensating || self.recorded_unknown == Some(step);
         if is_abandoned && !key.undo {
-            self.end_attempt(step, &Report::Unknown, shared, out);
+            self.end_attempt(step, &Report::Unknown(String::new()), shared, out);
             return;
         }
 
@@ -347,16 +352,14 @@ impl Open {
     }
 
     /// Ends an action whose wait has brought no result. Its service had accepted the call, so it is compensated.
-    fn expire(&mut self, step: usize, shared: &mut Shared, out: &mut OutboxOf<Executor>) {
+    fn expire(&mut self, step: usize, reason: String, shared: &mut Shared, out: &mut OutboxOf<Executor>) {
         self.free_slot(step, shared);
         if self.recorded_unknown == Some(step) {
-            self.end_recorded_unknown(step, &Report::Unknown, shared, out);
+            self.end_recorded_unknown(step, &Report::Unknown(reason), shared, out);
             return;
         }
 
-        if self.failure.is_none() {
-            self.failure = Some(self.failure_of(step));
-        }
+        self.fail(self.failure_of(step, reason), out);
         self.end_step(step, End::Unknown, shared, out);
     }
 
@@ -380,8 +383,8 @@ impl Open {
         out: &mut OutboxOf<Executor>,
     ) {
         let Some(call) = &self.steps[step].call else { return };
-        if call.has_waited() && *report == Report::Failed {
-            self.expire(step, shared, out);
+        if call.has_waited() && matches!(report, Report::Failed(_)) {
+            self.expire(step, report.reason(), shared, out);
             return;
         }
 
@@ -399,21 +402,21 @@ impl Open {
             (true, _, _) if call.is_blocked() => return,
             (false, _, Report::Done(result)) => End::Done(result.clone()),
             // Recovery treats `End::Failed` as the reason for the compensation, and the saga already has one.
-            (false, Kind::Undoable, Report::Failed) if self.failure.is_some() => End::Undone,
-            (false, Kind::Undoable | Kind::Pivot, Report::Failed) => End::Failed,
-            (false, Kind::Undoable, Report::Unknown) if is_wait_over => {
+            (false, Kind::Undoable, Report::Failed(_)) if self.failure.is_some() => End::Undone,
+            (false, Kind::Undoable | Kind::Pivot, Report::Failed(_)) => End::Failed,
+            (false, Kind::Undoable, Report::Unknown(_)) if is_wait_over => {
                 self.call_after_wait(step, shared);
                 return;
             }
-            (false, Kind::Undoable, Report::Unknown) if is_last_attempt => End::Unknown,
+            (false, Kind::Undoable, Report::Unknown(_)) if is_last_attempt => End::Unknown,
             _ => {
-                self.retry(step, shared, out);
+                self.retry(step, report.reason(), shared, out);
                 return;
             }
         };
 
-        if self.failure.is_none() && end.result().is_none() {
-            self.failure = Some(self.failure_of(step));
+        if end.result().is_none() {
+            self.fail(self.failure_of(step, report.reason()), out);
         }
         self.end_step(step, end, shared, out);
     }

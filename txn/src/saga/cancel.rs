@@ -1,4 +1,4 @@
-//! Cancellation. It needs no record of its own: a saga is compensated as soon as one of its steps has ended
+//! Cancellation. It needs no record but its reason: a saga is compensated as soon as one of its steps has ended
 //! without a result, so cancelling records such an end.
 
 use quorate_machine::{OutboxOf, Tag};
@@ -23,7 +23,7 @@ impl Open {
             if self.is_too_late() {
                 return Err(Refusal::TooLate);
             }
-            self.failure = Some(Failure::Cancelled);
+            self.fail(Failure::Cancelled, out);
             self.stop(shared, out);
         }
 
@@ -86,12 +86,12 @@ impl Open {
         out: &mut OutboxOf<Executor>,
     ) {
         let end = match report {
-            Report::Failed => {
+            Report::Failed(_) => {
                 self.end_step(step, End::Undone, shared, out);
                 return;
             }
             Report::Done(result) => End::Done(result.clone()),
-            Report::Unknown => End::Unknown,
+            Report::Unknown(_) => End::Unknown,
         };
 
         self.steps[step] = Progress { end, call: None };

@@ -1,3 +1,4 @@
+use alloc::string::String;
 use core::{fmt, str::FromStr};
 
 use bytes::Bytes;
@@ -7,7 +8,7 @@ use thiserror::Error;
 use super::plan::PlanError;
 use crate::id::{self, ParseIdError};
 
-/// The id of a saga.
+/// The id that the executor gives to a saga. Unlike [the caller's](super::executor::Command::Start), it is never reused.
 ///
 /// ```
 /// use quorate_txn::saga::executor::{NodeId, SagaId};
@@ -78,7 +79,10 @@ impl FromStr for Key {
     }
 }
 
-/// How a call ended.
+/// How many characters of a report's text are kept.
+const REASON_CHARS_MAX: usize = 1_000;
+
+/// How a call ended. A text says why it has not succeeded, and its first 1,000 characters are kept.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Report {
     /// The call succeeded. Its result is passed to the steps that take it, and to its compensation.
@@ -86,9 +90,19 @@ pub enum Report {
     /// The call failed and had no effect. For a step up to the pivot this is final: no attempt with this
     /// [`Key`], earlier or later, may take effect, since a late report counts for the attempt that is running
     /// by then. A compensation, or a step after the pivot, is retried with the same key.
-    Failed,
+    Failed(String),
     /// The outcome is unknown, for example after a timeout or a broken connection. The call is retried.
-    Unknown,
+    Unknown(String),
+}
+
+impl Report {
+    /// Why the call has not succeeded, within the limit. Empty if it has.
+    pub(super) fn reason(&self) -> String {
+        match self {
+            Self::Done(_) => String::new(),
+            Self::Failed(reason) | Self::Unknown(reason) => reason.chars().take(REASON_CHARS_MAX).collect(),
+        }
+    }
 }
 
 /// Why a command was rejected.
@@ -134,9 +148,21 @@ pub enum Refusal {
     /// The result is encoded for another type than its step of a script returns, or in another format.
     #[error("the result does not have the type of its step")]
     InvalidResult,
-    /// `Script::complete` was given a key that belongs to another step.
-    #[error("the key belongs to another step")]
+    /// `Script::complete` was given a key that belongs to another step, or to a compensation.
+    #[error("the key belongs to another step, or to a compensation")]
     OtherCall,
+    /// The start is no retry, because its id belongs to a saga with another plan or input.
+    #[error("this id belongs to a saga with another plan or input")]
+    IdInUse,
+    /// The id of a start is empty, or longer than 256 bytes.
+    #[error("the id of a saga must have 1 to 256 bytes")]
+    InvalidId,
+    /// [`remembered_max`](super::Config::remembered_max) outcomes are too young to be forgotten. Retry later.
+    #[error("too many outcomes are remembered: raise `remembered_max`, or lower `remember_for`")]
+    TooManyOutcomes,
+    /// `quorate-service` was asked to complete a step with another script than that of the saga.
+    #[error("the saga follows another plan")]
+    OtherPlan,
 }
 
 impl From<PlanError> for Refusal {

@@ -6,7 +6,7 @@ use alloc::{collections::BTreeMap, vec::Vec};
 use super::{
     call::State,
     executor::Executor,
-    open::{Open, Shared},
+    open::{AfterSync, Open, Shared},
     slots::Queue,
 };
 
@@ -25,6 +25,9 @@ impl Executor {
         self.check_queues();
         for saga in self.open.values() {
             saga.check_progress(&self.shared);
+            if let Some(id) = &saga.id {
+                assert_eq!(self.ids.open(id), Some(saga.name.number), "the saga of the id {id:?}");
+            }
         }
 
         let first_due = self.open.values().filter_map(|saga| *saga.due).min();
@@ -104,7 +107,9 @@ impl Executor {
 impl Open {
     fn check_progress(&self, shared: &Shared) {
         let number = self.name.number;
-        let mut awaited = shared.after_sync.iter().filter(|unsynced| unsynced.number == number).count();
+        let unsynced = shared.after_sync.iter().filter(|unsynced| unsynced.number == number);
+        let mut awaited =
+            unsynced.filter(|unsynced| !matches!(unsynced.action, AfterSync::Repeat(_))).count();
         for (step, progress) in self.steps.iter().enumerate() {
             let Some(call) = &progress.call else { continue };
             let can_go_on = match call.state {

@@ -1,6 +1,6 @@
 //! The state of one open saga, and its forward execution.
 
-use alloc::{collections::VecDeque, sync::Arc, vec::Vec};
+use alloc::{collections::VecDeque, string::String, sync::Arc, vec::Vec};
 use core::ops::Range;
 
 use bytes::Bytes;
@@ -20,6 +20,8 @@ use super::{
 #[derive(Clone, Debug, Hash)]
 pub(super) struct Open {
     pub(super) name: SagaId,
+    /// The caller's id.
+    pub(super) id: Option<Arc<str>>,
     pub(super) compiled: Arc<CompiledPlan>,
     pub(super) input: Bytes,
     /// The steps of the stages that have begun.
@@ -74,6 +76,8 @@ pub(super) struct Unsynced {
 #[derive(Clone, Copy, Debug, Hash)]
 pub(super) enum AfterSync {
     Start(Tag),
+    /// The retry of a start that was not yet durable. The saga does not wait for it.
+    Repeat(Tag),
     /// A step has ended, with or without a result, or was compensated.
     Advance {
         has_failed: bool,
@@ -96,9 +100,15 @@ impl Shared {
 }
 
 impl Open {
-    pub(super) const fn new(name: SagaId, compiled: Arc<CompiledPlan>, input: Bytes) -> Self {
+    pub(super) const fn new(
+        name: SagaId,
+        id: Option<Arc<str>>,
+        compiled: Arc<CompiledPlan>,
+        input: Bytes,
+    ) -> Self {
         Self {
             name,
+            id,
             compiled,
             input,
             steps: Vec::new(),
@@ -116,8 +126,27 @@ impl Open {
         self.compiled.plan.steps()[step].name
     }
 
-    pub(super) fn failure_of(&self, step: usize) -> Failure {
-        Failure::Step { step: self.name_of(step), index: self.compiled.plan.steps()[step].index }
+    pub(super) fn failure_of(&self, step: usize, reason: String) -> Failure {
+        let index = self.compiled.plan.steps()[step].index;
+        Failure::Step { step: self.name_of(step).into(), index, reason }
+    }
+
+    /// Records why the saga will be compensated, unless it already has a reason. The record that causes it must follow.
+    pub(super) fn fail(&mut self, failure: Failure, out: &mut OutboxOf<Executor>) {
+        if self.failure.is_some() {
+            return;
+        }
+
+        self.failure = Some(failure);
+        if let Some(reason) = self.reason() {
+            out.note(reason);
+        }
+    }
+
+    /// The record of its failure. A saga without an id has none, because 0.1.13 could not read it.
+    fn reason(&self) -> Option<Record> {
+        self.id.as_ref()?;
+        Some(Record::Reason { number: self.name.number, failure: self.failure.clone()? })
     }
 
     /// Whether its first record is durable. Before that, a crash can give its number to another saga.
@@ -200,16 +229,17 @@ impl Open {
         let entry = |position: usize| {
             let step = &self.compiled.plan.steps()[position];
             let result = self.steps[position].end.result()?;
-            Some(Entry { step: step.name, index: step.index, result: result.clone() })
+            Some(Entry { step: step.name.into(), index: step.index, result: result.clone() })
         };
         let plan = &self.compiled.plan;
-        Results { plan: plan.name(), format: plan.format, entries: steps.filter_map(entry).collect() }
+        let entries = steps.filter_map(entry).collect();
+        Results { plan: plan.name().into(), format: plan.format.tag(), entries, are_dropped: false }
     }
 
     /// Only for a saga that has ended.
     pub(super) fn outcome(&self) -> Outcome {
-        match self.failure {
-            Some(failure) => Err(failure),
+        match &self.failure {
+            Some(failure) => Err(failure.clone()),
             None => Ok(self.results(self.compiled.all())),
         }
     }
@@ -217,6 +247,7 @@ impl Open {
     pub(super) fn status(&self) -> Status {
         Status {
             saga: self.name,
+            id: self.id.clone(),
             plan: self.compiled.plan.name(),
             input: self.input.clone(),
             stage: self.stage,
@@ -227,13 +258,16 @@ impl Open {
 
     pub(super) fn begun(&self) -> Record {
         let plan = self.compiled.plan.name().into();
-        let input = self.input.clone();
-        Record::Begun { number: self.name.number, plan, fingerprint: self.compiled.fingerprint, input }
+        Record::begun(self.id.clone(), self.name.number, plan, self.compiled.fingerprint, self.input.clone())
     }
 
     /// Calls `record` with records that rebuild this saga.
     pub(super) fn checkpoint(&self, record: &mut dyn FnMut(Record)) {
         record(self.begun());
+        if let Some(reason) = self.reason() {
+            record(reason);
+        }
+
         for (step, Progress { end, .. }) in self.steps.iter().enumerate() {
             let is_unknown = self.recorded_unknown == Some(step) && *end != End::Undone;
             let end = if is_unknown { &End::Unknown } else { end };

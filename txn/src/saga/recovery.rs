@@ -1,6 +1,6 @@
 //! Rebuilds an open saga from its records, and resumes it.
 
-use alloc::{collections::BTreeSet, sync::Arc, vec::Vec};
+use alloc::{collections::BTreeSet, string::String, sync::Arc, vec::Vec};
 
 use quorate_machine::OutboxOf;
 
@@ -38,11 +38,13 @@ impl Open {
         steps.resize_with(range.end.max(steps.len()), Progress::default);
         let outstanding = steps[range].iter().filter(|step| step.end == End::Open).count();
 
-        let saga = Self::new(name, compiled, kept.input);
-        let failure = match failed {
-            Some(step) => Some(saga.failure_of(step)),
-            None if is_compensating => Some(Failure::Unrecorded),
-            None => None,
+        let saga = Self::new(name, kept.id, compiled, kept.input);
+        let failure = match (kept.failure, failed) {
+            // A crash can keep a reason, and lose the record that follows it.
+            _ if !is_compensating => None,
+            (Some(failure), _) => Some(failure),
+            (None, Some(step)) => Some(saga.failure_of(step, String::new())),
+            (None, None) => Some(Failure::Unrecorded),
         };
         let mut saga = Self { steps, stage, outstanding, failure, is_compensating, ..saga };
         saga.restore_calls();

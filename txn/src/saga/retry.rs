@@ -1,7 +1,8 @@
 //! Retries calls after a backoff.
 //!
-//! Attempts are counted in memory only. Every record that earlier releases can read changes a saga, and they
-//! must recover from every prefix of a write-ahead log that they share with this one.
+//! Attempts and their errors are kept in memory only.
+
+use alloc::string::String;
 
 use quorate_machine::OutboxOf;
 
@@ -20,9 +21,19 @@ impl Open {
     }
 
     /// Retries a call after a backoff. A call that must succeed but keeps failing is reported once.
-    pub(super) fn retry(&mut self, step: usize, shared: &mut Shared, out: &mut OutboxOf<Executor>) {
+    pub(super) fn retry(
+        &mut self,
+        step: usize,
+        error: String,
+        shared: &mut Shared,
+        out: &mut OutboxOf<Executor>,
+    ) {
         let Some(mut call) = self.steps[step].call.take() else { return };
         let undo = call.undo;
+        let key = self.key(step, undo);
+        call.last_error = Some(error.as_str().into());
+        out.emit(Event::Retrying { key, step: self.name_of(step), attempt: call.attempt, error });
+
         let is_newly_stuck = !call.is_stuck && self.is_exhausted(step, &call, shared);
         if is_newly_stuck {
             call.is_stuck = true;
@@ -35,7 +46,7 @@ impl Open {
         self.set_timer(at, shared);
 
         if is_newly_stuck {
-            out.emit(Event::Stuck { key: self.key(step, undo) });
+            out.emit(Event::Stuck { key });
             if undo {
                 self.compensate_next(shared, out);
             }
