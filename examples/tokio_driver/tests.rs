@@ -73,7 +73,7 @@ mod sagas {
         let config = Config::new(NodeId(1), vec![Plan::new("trip").stage([Step::undoable("hotel")])]);
         let node = Executor::recover(config, Image::default(), Seed::from_parts(0, 0), Time::ZERO).unwrap();
         let records = Arc::default();
-        let app = Crashing(vec![Command::Start { plan: "trip", input: "ann".into() }]);
+        let app = Crashing(vec![Command::Start { id: None, plan: "trip", input: "ann".into() }]);
         let (_client, requests) = Client::<Executor>::new();
         let driver = drive(node, Disk(Arc::clone(&records)), app, mpsc::channel(1).1, requests);
 

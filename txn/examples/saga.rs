@@ -63,7 +63,7 @@ pub(crate) fn book_trips() -> Result<Vec<String>, Box<dyn Error>> {
     let mut lab: Lab<Executor> = Lab::new();
     lab.start(node, Config::new(node, vec![trip.plan()]))?;
     for (guest, budget) in [("ann", 400), ("bob", 400), ("cid", 300)] {
-        lab.submit(node, trip.begin(&Trip { guest: guest.into(), budget })?);
+        lab.submit(node, trip.begin(None, &Trip { guest: guest.into(), budget })?);
     }
 
     let mut events = 0;
@@ -109,7 +109,7 @@ async fn charge_card(services: Services, job: Job<Trip, (u32, u32)>) -> Result<u
     let (hotel, flight) = job.takes;
     let total = hotel + flight;
     if total > job.input.budget {
-        return Err(NotDone::Refused);
+        return Err(NotDone::Refused("the total exceeds the budget".into()));
     }
     let what = format!("{total} from {}", job.input.guest);
     send(&services, job.call_key, Request::Sell { sale: job.resource, what })?;
@@ -133,7 +133,7 @@ fn send(services: &Services, idempotency_key: Key, request: Request) -> Result<(
     if sales.requests % 5 == 0 {
         return Err("the response is lost".into());
     }
-    if has_succeeded { Ok(()) } else { Err(NotDone::Refused) }
+    if has_succeeded { Ok(()) } else { Err(NotDone::Refused("the service has rejected the request".into())) }
 }
 
 impl Sales {

@@ -39,7 +39,7 @@ fn cancelled_sagas_do_not_accumulate() {
         let mut driver =
             Driver::new(config(Plan::new("video").stage([Step::undoable("render").running_max(1)])));
         for number in 1..=last {
-            driver.submit_and_sync(Command::Start { plan: "video", input: "".into() });
+            driver.submit_and_sync(Command::Start { id: None, plan: "video", input: "".into() });
             if number > 2 {
                 driver.submit_and_sync(Command::Cancel { saga: SagaId { number, ..FIRST } });
             }
@@ -60,7 +60,7 @@ fn the_plans_of_ended_sagas_are_freed() {
         })));
         for disks in sizes.rev() {
             driver.events.clear();
-            driver.submit(Command::Start { plan: "vm", input: vec![disks].into() });
+            driver.submit(Command::Start { id: None, plan: "vm", input: vec![disks].into() });
             assert!(driver.finish(succeed).is_ok());
         }
         bytes_held_by(driver.node)

@@ -24,7 +24,7 @@ fn fail_to_release(run: &Run) -> Command {
     match (run.step, run.key.undo) {
         ("stock", false) => succeed(run),
         ("stock", true) => time_out(run),
-        _ => Command::Report { key: run.key, report: Report::Failed },
+        _ => Command::Report { key: run.key, report: Report::Failed("refused".into()) },
     }
 }
 
@@ -64,7 +64,7 @@ fn restarted_with_two_stuck_compensations() -> Driver {
         driver.complete(step);
     }
     for step in ["pay", "bus", "guide"] {
-        driver.report_and_sync(step, Report::Failed);
+        driver.report_and_sync(step, Report::Failed("refused".into()));
     }
     assert_eq!(driver.node.machine().stuck().count(), 2);
 
@@ -93,7 +93,10 @@ pub(crate) fn a_stuck_compensation_behind_another_one_can_be_settled_after_a_res
 #[test]
 pub(crate) fn a_resumed_compensation_waits_for_later_steps_despite_a_late_report() {
     let mut driver = restarted_with_two_stuck_compensations();
-    assert_eq!(driver.submit(Command::Report { key: RELEASE, report: Report::Unknown }), None);
+    assert_eq!(
+        driver.submit(Command::Report { key: RELEASE, report: Report::Unknown("no response".into()) }),
+        None
+    );
     driver.wait(Duration::from_secs(10));
     assert_eq!(driver.calls(), "-bus");
 
@@ -105,7 +108,7 @@ pub(crate) fn a_resumed_compensation_waits_for_later_steps_despite_a_late_report
 fn a_stuck_pivot_can_be_settled_after_a_restart() {
     let mut driver = Driver::started(Config { attempts_max: 1, ..order() }, "");
     driver.complete("stock");
-    driver.report("pay", Report::Unknown);
+    driver.report("pay", Report::Unknown("no response".into()));
     let key = driver.node.machine().stuck().next().unwrap();
 
     driver.restart();
@@ -137,7 +140,7 @@ pub(crate) fn an_interrupted_attempt_is_not_a_failed_one() {
         driver.restart();
     }
 
-    driver.report_and_sync("stock", Report::Unknown);
+    driver.report_and_sync("stock", Report::Unknown("no response".into()));
     driver.wait(Duration::from_secs(1));
     let calls: Vec<_> = driver.runs().map(|run| (run.key.undo, run.attempt)).collect();
     assert_eq!(calls, [(false, 1), (false, 2)]);
@@ -151,13 +154,13 @@ fn an_outage_writes_no_record_and_uses_no_saga_number() {
     let before = driver.wal.clone();
 
     for _ in 0..20 {
-        driver.report("pay", Report::Unknown);
+        driver.report("pay", Report::Unknown("no response".into()));
         driver.wait(MINUTE);
     }
     assert_eq!(driver.node.machine().stuck().count(), 1);
     assert_eq!(driver.wal, before);
 
-    driver.submit_and_sync(Command::Start { plan: "order", input: "".into() });
+    driver.submit_and_sync(Command::Start { id: None, plan: "order", input: "".into() });
     let numbers: Vec<_> = driver.node.machine().list().map(|status| status.saga.number).collect();
     assert_eq!(numbers, [1, 2]);
 }

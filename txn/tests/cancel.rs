@@ -51,7 +51,7 @@ fn a_running_step_that_times_out_is_compensated_and_not_retried() {
 fn a_running_step_that_fails_needs_no_compensation() {
     let mut driver = Driver::started(trip(), "");
     driver.cancel();
-    driver.report_and_sync("hotel", Report::Failed);
+    driver.report_and_sync("hotel", Report::Failed("refused".into()));
     assert_eq!((driver.outcome(), &*driver.calls()), (Some(Err(Failure::Cancelled)), "hotel"));
 }
 
@@ -91,7 +91,7 @@ pub(crate) fn a_saga_cannot_be_cancelled_after_its_pivot_was_called() {
     let mut driver = Driver::started(trip(), "");
     driver.complete("hotel");
     assert_eq!(driver.cancel(), Some(Refusal::TooLate));
-    driver.report("pay", Report::Unknown);
+    driver.report("pay", Report::Unknown("no response".into()));
     assert_eq!(driver.cancel(), Some(Refusal::TooLate));
     driver.complete("pay");
     assert_eq!(driver.cancel(), Some(Refusal::TooLate));
@@ -106,7 +106,7 @@ pub(crate) fn a_queued_pivot_can_be_cancelled_unless_it_may_have_run_before_a_re
     for (restarts, expected) in [(false, None), (true, Some(Refusal::TooLate))] {
         let plan = Plan::new("order").stage([Step::pivot("pay")]);
         let mut driver = Driver::started(Config { running_max: 1, ..config(plan) }, "");
-        driver.submit_and_sync(Command::Start { plan: "order", input: "".into() });
+        driver.submit_and_sync(Command::Start { id: None, plan: "order", input: "".into() });
         if restarts {
             driver.restart();
         }
@@ -127,7 +127,7 @@ pub(crate) fn a_saga_cannot_be_cancelled_after_its_last_step() {
 #[test]
 pub(crate) fn only_a_started_saga_of_this_node_can_be_cancelled() {
     let mut driver = Driver::new(trip());
-    driver.submit(Command::Start { plan: "trip", input: "".into() });
+    driver.submit(Command::Start { id: None, plan: "trip", input: "".into() });
     assert_eq!((driver.cancel(), driver.node.machine().list().count()), (Some(Refusal::UnknownSaga), 0));
     driver.sync();
     let foreign = SagaId { node: NodeId(2), ..FIRST };

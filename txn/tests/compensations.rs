@@ -2,9 +2,8 @@
 
 use std::sync::mpsc::{self, Sender};
 
-use quorate_machine::{Durable, Seed, Time};
 use quorate_txn::saga::{
-    Act, Config, ConfigError, Image, Job, NotDone, Refusal, Report, Script,
+    Act, Config, Job, NotDone, Refusal, Report, Script,
     executor::{Command, Event},
 };
 
@@ -32,14 +31,14 @@ async fn detach(detached: Detached, job: Job<i8, Taken>, result: Option<String>)
 fn run(zone: i8, restart_after: Option<usize>, detached: &Detached) -> Driver {
     let choose_zone = |_, job: Job<i8>| async move { Ok(job.input) };
     let create_disk = |_, job: Job<i8>| async move { Ok(500 + job.index) };
-    let boot = |_, _: Job<i8>| async { Err::<(), _>(NotDone::Refused) };
+    let boot = |_, _: Job<i8>| async { Err::<(), _>(NotDone::Refused("refused".into())) };
     let script = Script::postcard("vm")
         .stage([Act::undoable("zone", choose_zone, nothing)])
         .stage([Act::undoable("disk", create_disk, nothing).indexed(|_| 2)])
         .stage([Act::undoable_with_takes("attach", attach, detach).takes("zone").takes("disk")])
         .stage([Act::pivot("boot", boot)]);
     let mut driver = Driver::new(Config { attempts_max: 1, ..config(script.plan()) });
-    driver.submit(script.begin(&zone).expect("a number can be stored"));
+    driver.submit(script.begin(None, &zone).expect("a number can be stored"));
 
     let mut answered = 0;
     for call in 0.. {
@@ -87,11 +86,13 @@ pub(crate) fn a_result_that_no_script_has_encoded_is_compensated_as_unknown() {
     let script = Script::postcard("vm")
         .stage([Act::undoable("zone", |_, _: Job<i8>| async { Ok((7_u8, vec![500_u32])) }, nothing)])
         .stage([Act::undoable_with_takes("attach", attach, detach).takes("zone")])
-        .stage([Act::pivot("boot", |_, _: Job<i8>| async { Err::<(), _>(NotDone::Refused) })]);
+        .stage([Act::pivot("boot", |_, _: Job<i8>| async {
+            Err::<(), _>(NotDone::Refused("refused".into()))
+        })]);
 
     for result in [&b""[..], b"by hand", b"\x02ok", b"\0\0"] {
         let (sender, detached) = mpsc::channel();
-        let mut driver = Driver::begun(config(script.plan()), script.begin(&7).unwrap());
+        let mut driver = Driver::begun(config(script.plan()), script.begin(None, &7).unwrap());
         let zone = script.execute_now(sender.clone(), driver.runs().next().unwrap());
         driver.submit_and_sync(zone);
         driver.report_and_sync("attach", Report::Done(result.into()));
@@ -108,7 +109,7 @@ fn a_compensation_that_takes_a_result_without_the_encoding_must_be_settled() {
         .stage([Act::undoable("zone", |_, _: Job<i8>| async { Ok((7_u8, vec![500_u32])) }, nothing)])
         .stage([Act::undoable_with_takes("attach", attach, detach).takes("zone")]);
     let mut driver =
-        Driver::begun(Config { attempts_max: 1, ..config(script.plan()) }, script.begin(&7).unwrap());
+        Driver::begun(Config { attempts_max: 1, ..config(script.plan()) }, script.begin(None, &7).unwrap());
 
     // These bytes begin like the script's encoding.
     let key = driver.runs().next().unwrap().key;
@@ -125,16 +126,4 @@ fn a_compensation_that_takes_a_result_without_the_encoding_must_be_settled() {
     let key = driver.node.machine().stuck().next().unwrap();
     driver.submit_and_sync(Command::Settle { key });
     assert_eq!(driver.calls(), "zone attach -attach -zone");
-}
-
-#[test]
-#[allow(deprecated, reason = "this tests the deprecated state machine")]
-fn the_deprecated_state_machine_rejects_compensations_that_take() {
-    let act =
-        Act::undoable_with_takes("disk", |(), _: Job<()>| async { Ok(()) }, |(), _, _| async { Ok(()) });
-    let plan = Script::postcard("vm").stage([act]).plan();
-
-    let started =
-        quorate_txn::saga::Sagas::recover(config(plan), Image::default(), Seed::from_parts(0, 0), Time::ZERO);
-    assert_eq!(started.err(), Some(ConfigError::NeedsExecutor { plan: "vm" }.into()));
 }

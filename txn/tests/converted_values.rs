@@ -31,7 +31,7 @@ impl From<String> for Email {
 #[track_caller]
 fn assert_stored<T: Serialize + DeserializeOwned>(value: T) {
     let input = (Email(" Ann@example.com".into()), value);
-    assert_eq!(Script::<(), _>::postcard("order").begin(&input).err(), None);
+    assert_eq!(Script::<(), _>::postcard("order").begin(None, &input).err(), None);
 }
 
 #[test]

@@ -47,7 +47,7 @@ fn script<I: Value, R: Value>(is_indexed: bool) -> Script<(), I> {
 /// The WAL of a saga whose input and first result are an `Order`.
 fn wal(is_indexed: bool) -> Vec<Record> {
     let script = script::<Order, Order>(is_indexed);
-    let start = script.begin(&Order { id: 17, cents: 250 }).expect("it can be stored");
+    let start = script.begin(None, &Order { id: 17, cents: 250 }).expect("it can be stored");
     let mut driver = Driver::begun(config(script.plan()), start);
 
     let report = script.execute_now((), driver.runs().next().expect("a call"));
@@ -84,7 +84,7 @@ pub(crate) fn a_node_that_would_cut_a_string_to_a_char_does_not_start() {
     for (text, starts) in [("€", true), ("EUR", false)] {
         let old = script::<String, ()>(false);
         let mut driver = Driver::new(config(old.plan()));
-        driver.submit(old.begin(&text.to_owned()).expect("it can be stored"));
+        driver.submit(old.begin(None, &text.to_owned()).expect("it can be stored"));
 
         let recovered = Driver::recover(config(script::<char, ()>(false).plan()), driver.wal);
         assert_eq!(recovered.is_ok(), starts, "{text}");
@@ -133,7 +133,7 @@ fn a_handwritten_plan_with_the_same_steps_opens_any_values() {
 #[test]
 pub(crate) fn a_running_call_rejects_a_result_of_another_type() {
     let script = script::<Order, Order>(false);
-    let mut driver = Driver::begun(config(script.plan()), script.begin(&Order::default()).unwrap());
+    let mut driver = Driver::begun(config(script.plan()), script.begin(None, &Order::default()).unwrap());
 
     let stock = driver.runs().next().unwrap().key;
     let refusal = driver.submit(script.complete(stock, "pay", &()).unwrap());
@@ -147,7 +147,7 @@ pub(crate) fn a_running_call_rejects_a_result_of_another_type() {
 pub(crate) fn an_input_of_another_type_starts_no_saga() {
     for is_indexed in [false, true] {
         let mut driver = Driver::new(config(script::<Order, Order>(is_indexed).plan()));
-        let start = script::<WithCoupon, Order>(is_indexed).begin(&WithCoupon::default()).unwrap();
+        let start = script::<WithCoupon, Order>(is_indexed).begin(None, &WithCoupon::default()).unwrap();
         let refusal = driver.submit(start);
         driver.sync();
         driver.restart();

@@ -34,7 +34,7 @@ impl Driver {
 
     /// With one saga that has started.
     pub(crate) fn started(config: Config, input: &'static str) -> Self {
-        let start = Command::Start { plan: config.plans[0].name(), input: input.into() };
+        let start = Command::Start { id: None, plan: config.plans[0].name(), input: input.into() };
         Self::begun(config, start)
     }
 
@@ -201,7 +201,7 @@ pub(crate) fn ended(events: &[(Time, Event)]) -> Option<(Time, &Outcome)> {
 
 /// A service that is down.
 pub(crate) fn time_out(run: &Run) -> Command {
-    Command::Report { key: run.key, report: Report::Unknown }
+    Command::Report { key: run.key, report: Report::Unknown("no response".into()) }
 }
 
 /// A lab with one node, which has been asked to start this many sagas of its first plan.
@@ -209,7 +209,7 @@ pub(crate) fn lab_with_sagas(config: &Config, sagas: usize) -> Lab<Executor> {
     let mut lab = Lab::new();
     lab.start(config.id, config.clone()).expect("a valid configuration");
     for _ in 0..sagas {
-        lab.submit(config.id, Command::Start { plan: config.plans[0].name(), input: "".into() });
+        lab.submit(config.id, Command::Start { id: None, plan: config.plans[0].name(), input: "".into() });
     }
     lab
 }

@@ -20,7 +20,8 @@ pub(crate) fn a_pending_call_is_compensated_after_one_timeout() {
 
     let calls: Vec<_> = runs(&events).map(|(at, run)| (seconds(at), run.key.undo)).collect();
     assert_eq!(calls, [(0, false), (3 * DAY.as_secs(), false), (3 * DAY.as_secs(), true)]);
-    assert_eq!(ended(&events).unwrap().1.clone().unwrap_err().to_string(), "step approval failed");
+    let failure = ended(&events).unwrap().1.clone().unwrap_err();
+    assert_eq!(failure.to_string(), "step approval failed: the wait for its result has timed out");
 }
 
 /// A node with one order, whose approval has just become pending.
@@ -48,7 +49,7 @@ fn the_call_after_a_wait_is_retried_while_it_has_attempts() {
     let mut driver = waiting_order(3);
     driver.wait(3 * DAY);
     for _ in 0..2 {
-        driver.report_and_sync("approval", Report::Unknown);
+        driver.report_and_sync("approval", Report::Unknown("no response".into()));
         driver.wait(10 * SECOND);
     }
     assert_eq!(driver.calls(), "approval approval approval -approval");
@@ -178,7 +179,7 @@ pub(crate) fn a_step_that_expires_leaves_its_slot_to_its_compensation() {
 }
 
 fn start_refund(driver: &mut Driver) {
-    driver.submit_and_sync(Command::Start { plan: "refund", input: "".into() });
+    driver.submit_and_sync(Command::Start { id: None, plan: "refund", input: "".into() });
 }
 
 #[test]
@@ -226,7 +227,7 @@ fn refused_after_its_wait(is_cancelled: bool) -> Driver {
         driver.submit_and_sync(CANCEL);
     }
 
-    driver.report_and_sync("approval", Report::Failed);
+    driver.report_and_sync("approval", Report::Failed("refused".into()));
     driver
 }
 
@@ -246,10 +247,10 @@ pub(crate) fn a_step_that_refuses_after_its_wait_is_compensated() {
 pub(crate) fn a_step_that_is_rejected_during_its_wait_is_not_compensated() {
     let mut driver = waiting_order(10);
     driver.wait(DAY);
-    driver.report_and_sync("approval", Report::Failed);
+    driver.report_and_sync("approval", Report::Failed("refused".into()));
 
     assert_eq!(driver.calls(), "approval");
-    assert!(matches!(driver.outcome(), Some(Err(Failure::Step { step: "approval", .. }))));
+    assert!(matches!(driver.outcome(), Some(Err(Failure::Step { step, .. })) if step == "approval"));
 }
 
 /// Every release compensates a step with this record.
@@ -281,7 +282,7 @@ fn a_restart_forgets_that_a_wait_is_over() {
     assert_eq!(waits.outcome(), None);
 
     let mut refuses = restarted();
-    refuses.report_and_sync("approval", Report::Failed);
+    refuses.report_and_sync("approval", Report::Failed("refused".into()));
     assert_eq!(refuses.calls(), "approval");
     assert!(matches!(refuses.outcome(), Some(Err(_))));
 }

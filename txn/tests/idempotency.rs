@@ -51,13 +51,14 @@ async fn refund(bank: Client, job: Job<i32>, charged: Option<()>) -> Result<(), 
 
 /// Runs a saga with this first step and a pivot that fails. The node restarts every `restart_after`.
 fn compensate(act: Act<Client, i32>, restart_after: Duration) -> Client {
-    let ship = Act::pivot("ship", |_, _: Job<i32>| async { Err::<(), _>(NotDone::Refused) });
+    let ship =
+        Act::pivot("ship", |_, _: Job<i32>| async { Err::<(), _>(NotDone::Refused("refused".into())) });
     let script = Script::postcard("order").stage([act]).stage([ship]);
     let config = Config { attempts_max: 3, ..config(script.plan()) };
     let bank = Client::default();
     let mut lab = Lab::new();
     lab.start(config.id, config.clone()).expect("an empty disk");
-    lab.submit(config.id, script.begin(&30).expect("a number can be stored"));
+    lab.submit(config.id, script.begin(None, &30).expect("a number can be stored"));
 
     let mut events = Vec::new();
     for _ in 0..3 {

@@ -17,7 +17,9 @@ use crate::{
 };
 
 fn script<I: Stored, R: Stored>(result: Option<R>) -> Script<(), I> {
-    let charge = Act::pivot("charge", move |(), _: Job<I>| ready(result.clone().ok_or(NotDone::Refused)));
+    let charge = Act::pivot("charge", move |(), _: Job<I>| {
+        ready(result.clone().ok_or(NotDone::Refused("refused".into())))
+    });
     let ship = Act::surely("ship", |(), job: Job<I, R>| ready(Ok(job.takes)));
     Script::json("order").stage([charge]).stage([ship.takes("charge")])
 }
@@ -26,7 +28,7 @@ fn script<I: Stored, R: Stored>(result: Option<R>) -> Script<(), I> {
 /// does not start.
 fn deploy_both<I: Stored, R: Stored>(input: &impl Stored, result: impl Stored) -> Result<R, String> {
     let old = script(Some(result));
-    let mut driver = Driver::begun(config(old.plan()), old.begin(input).expect("it can be stored"));
+    let mut driver = Driver::begun(config(old.plan()), old.begin(None, input).expect("it can be stored"));
     let report = old.execute_now((), driver.runs().next().expect("a call"));
     driver.submit(report);
 

@@ -27,7 +27,8 @@ fn assert_passed_on<T: Stored>(value: &T) {
     let script =
         Script::json("order").stage([quote.indexed(|_| 1)]).stage([pay.takes("quote").takes("quote")]);
 
-    let mut driver = Driver::begun(config(script.plan()), script.begin(value).expect("it can be stored"));
+    let mut driver =
+        Driver::begun(config(script.plan()), script.begin(None, value).expect("it can be stored"));
     driver.restart();
 
     let results = driver.finish(|run| script.execute_now((), run)).expect("no step fails");
@@ -36,7 +37,7 @@ fn assert_passed_on<T: Stored>(value: &T) {
 
 #[track_caller]
 fn assert_rejected<T: Serialize + DeserializeOwned>(value: &T, cause: &str) {
-    let error = Script::<(), T>::json("order").begin(value).expect_err("it cannot be stored");
+    let error = Script::<(), T>::json("order").begin(None, value).expect_err("it cannot be stored");
     assert!(error.to_string().contains(cause), "{error}");
 }
 
@@ -174,7 +175,7 @@ fn text_that_is_nested_too_deeply_is_rejected() {
     }
     let script = Script::json("order")
         .stage([Act::pivot("pay", |(), _: Job<()>| ready(Ok(Receipt { details: Value::Null })))]);
-    let mut driver = Driver::begun(config(script.plan()), script.begin(&()).unwrap());
+    let mut driver = Driver::begun(config(script.plan()), script.begin(None, &()).unwrap());
 
     let key = driver.runs().next().unwrap().key;
     let deep = "[".repeat(5_000) + &"]".repeat(5_000);
@@ -199,7 +200,7 @@ fn a_result_that_is_null_is_still_known() {
     let tip = Act::undoable_with_takes("tip", |_, _: Job<()>| ready(Ok(None::<u32>)), refund);
     let pay = Act::pivot("pay", |log: Log, job: Job<(), ((), Option<u32>)>| async move {
         log.send(format!("pay {:?}", job.takes))?;
-        Err::<(), _>(NotDone::Refused)
+        Err::<(), _>(NotDone::Refused("refused".into()))
     });
     let script = Script::json("order")
         .stage([lock])
@@ -208,7 +209,7 @@ fn a_result_that_is_null_is_still_known() {
 
     let (log, lines) = channel();
     let mut driver = Driver::new(config(script.plan()));
-    driver.submit(script.begin(&()).unwrap());
+    driver.submit(script.begin(None, &()).unwrap());
     assert!(driver.finish(|run| script.execute_now(log.clone(), run)).is_err());
 
     let calls: Vec<_> = lines.try_iter().collect();

@@ -9,7 +9,7 @@ use serde::{Deserialize, Deserializer, Serialize, de::DeserializeOwned};
 
 #[track_caller]
 pub(crate) fn assert_rejected<I: Serialize + DeserializeOwned>(value: &I) {
-    let error = Script::<(), I>::postcard("order").begin(value).expect_err("it would be misread");
+    let error = Script::<(), I>::postcard("order").begin(None, value).expect_err("it would be misread");
     assert!(error.to_string().contains("`Script::json`"), "{error}");
 }
 

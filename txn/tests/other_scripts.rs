@@ -30,7 +30,7 @@ fn pairs() -> Vec<[Script<(), u8>; 2]> {
 
 /// Starts a saga, and returns its first call.
 fn started(script: &Script<(), u8>) -> (Driver, Run) {
-    let driver = Driver::begun(config(script.plan()), script.begin(&7).expect("it can be stored"));
+    let driver = Driver::begun(config(script.plan()), script.begin(None, &7).expect("it can be stored"));
 
     let run = driver.runs().next().expect("a call").clone();
     (driver, run)
@@ -51,9 +51,7 @@ pub(crate) fn the_fingerprint_shows_the_format() {
     for scripts in pairs() {
         let [own, other] = scripts.map(|script| match started(&script).0.wal[1] {
             Record::Begun { fingerprint, .. } => fingerprint,
-            Record::Step { .. } | Record::Ended { .. } | Record::Node(_) => {
-                unreachable!("a saga begins first")
-            }
+            _ => unreachable!("a saga begins first"),
         });
         assert_ne!(own, other);
     }
@@ -63,7 +61,8 @@ pub(crate) fn the_fingerprint_shows_the_format() {
 pub(crate) fn no_function_gets_an_input_in_the_other_format() {
     for [own, other] in pairs() {
         let (_, run) = started(&own);
-        assert_eq!(other.execute_now((), &run), Command::Report { key: run.key, report: Report::Unknown });
+        let report = Report::Unknown("the call belongs to another script".into());
+        assert_eq!(other.execute_now((), &run), Command::Report { key: run.key, report });
         assert!(other.input(&run.input).is_err());
     }
 }
@@ -72,7 +71,7 @@ pub(crate) fn no_function_gets_an_input_in_the_other_format() {
 pub(crate) fn an_input_in_the_other_format_starts_no_saga() {
     for [own, other] in pairs() {
         let mut driver = Driver::new(config(own.plan()));
-        let refusal = driver.submit(other.begin(&7).expect("it can be stored"));
+        let refusal = driver.submit(other.begin(None, &7).expect("it can be stored"));
         assert!(matches!(refusal, Some(Refusal::InvalidPlan { .. })), "{refusal:?}");
     }
 }

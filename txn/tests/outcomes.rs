@@ -35,14 +35,15 @@ pub(crate) fn the_failed_step_is_known_after_a_restart() {
             Plan::new("trip").stage(disks.chain([Step::undoable("car").indexed(7), Step::undoable("boat")]));
         let mut driver = Driver::started(Config { running_max: 2, ..config(plan) }, "");
         driver.complete("disk");
-        driver.report_and_sync("car", Report::Failed);
+        driver.report_and_sync("car", Report::Failed("refused".into()));
         assert_eq!(driver.calls(), "disk disk car boat");
         if restarts {
             driver.restart();
         }
         let failure = driver.finish(succeed).unwrap_err();
-        assert!(matches!(failure, Failure::Step { step: "car", index: 7, .. }), "{failure:?}");
-        assert_eq!(failure.to_string(), "step car[7] failed");
+        assert!(matches!(&failure, Failure::Step { step, index: 7, .. } if step == "car"), "{failure:?}");
+        let text = if restarts { "step car[7] failed" } else { "step car[7] failed: refused" };
+        assert_eq!(failure.to_string(), text, "a saga without an id records no text");
     }
 }
 
@@ -55,15 +56,19 @@ pub(crate) fn a_restart_never_replaces_the_reason_with_another() {
         if cancels {
             driver.cancel();
         } else {
-            driver.report("car", Report::Failed);
+            driver.report("car", Report::Failed("refused".into()));
         }
-        driver.report("flight", Report::Failed);
+        driver.report("flight", Report::Failed("refused".into()));
         let first = driver.finish(succeed);
         assert_eq!(first == Err(Failure::Cancelled), cancels);
         // A crash loses the record that closes the saga.
         assert_eq!(driver.wal.pop(), Some(Record::Ended { number: 1 }));
-        let second = Driver::recover(driver.config, driver.wal).unwrap().outcome().unwrap();
-        assert_eq!(second, if cancels { Err(Failure::Unrecorded) } else { first });
+        let second = Driver::recover(driver.config, driver.wal).unwrap().outcome().unwrap().unwrap_err();
+        if cancels {
+            assert_eq!(second, Failure::Unrecorded);
+        } else {
+            assert_eq!(second.to_string(), "step car failed");
+        }
     }
 }
 
@@ -71,14 +76,14 @@ pub(crate) fn a_restart_never_replaces_the_reason_with_another() {
 fn a_step_that_uses_up_its_attempts_has_failed() {
     let plan = Plan::new("trip").stage([Step::undoable("hotel")]);
     let mut driver = Driver::started(Config { attempts_max: 1, ..config(plan) }, "");
-    driver.report("hotel", Report::Unknown);
+    driver.report("hotel", Report::Unknown("no response".into()));
     assert_eq!(driver.cancel(), None);
-    assert_eq!(driver.finish(succeed).unwrap_err().to_string(), "step hotel failed");
+    assert_eq!(driver.finish(succeed).unwrap_err().to_string(), "step hotel failed: no response");
 }
 
 fn order(name: &'static str) -> Script<(), u8> {
     let price = |(), _: Job<u8>| async { Ok(120_i32) };
-    let mail = |(), _: Job<u8>| async { Err::<(), _>(NotDone::Refused) };
+    let mail = |(), _: Job<u8>| async { Err::<(), _>(NotDone::Refused("refused".into())) };
     Script::postcard(name).stage([Act::pivot("price", price)]).stage([Act::surely("mail", mail)])
 }
 
@@ -86,7 +91,7 @@ fn order(name: &'static str) -> Script<(), u8> {
 pub(crate) fn a_script_decodes_a_result_only_as_the_value_that_was_returned() {
     let script = order("order");
     let mut driver = Driver::new(Config { attempts_max: 1, ..config(script.plan()) });
-    driver.submit(script.begin(&3).unwrap());
+    driver.submit(script.begin(None, &3).unwrap());
     for _ in ["price", "mail"] {
         driver.sync();
         let report = script.execute_now((), driver.runs().last().unwrap());

@@ -3,7 +3,6 @@
 #![allow(clippy::disallowed_types, clippy::unwrap_used, reason = "steps read the clock and share a mutex")]
 
 mod approval;
-mod operation;
 
 /// The file has the guide's code between its header and its test.
 #[test]

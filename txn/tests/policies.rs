@@ -111,7 +111,7 @@ pub(crate) fn thousands_of_pending_calls_leave_the_slots_to_other_steps() {
         let events = serve(&mut lab, SECOND, |run| Some(wait_for_approval(run)));
         assert_eq!(runs(&events).count(), 2_000);
 
-        lab.submit(NODE, Command::Start { plan: "refund", input: "".into() });
+        lab.submit(NODE, Command::Start { id: None, plan: "refund", input: "".into() });
         assert!(ended(&serve(&mut lab, SECOND, |run| Some(succeed(run)))).is_some());
         lab.start(NODE, config.clone()).unwrap();
     }
@@ -120,7 +120,7 @@ pub(crate) fn thousands_of_pending_calls_leave_the_slots_to_other_steps() {
 #[test]
 pub(crate) fn a_slow_call_gives_up_its_slot_after_the_timeout_of_the_node() {
     let (config, mut lab) = orders_and_a_refund(200);
-    lab.submit(NODE, Command::Start { plan: "refund", input: "".into() });
+    lab.submit(NODE, Command::Start { id: None, plan: "refund", input: "".into() });
 
     let answer = |run: &Run| if run.step == "refund" { Some(succeed(run)) } else { None };
     assert!(ended(&serve(&mut lab, config.call_timeout + SECOND, answer)).is_some());
@@ -160,7 +160,7 @@ pub(crate) fn a_cancellation_waits_for_a_slow_call() {
 #[test]
 fn a_late_notice_that_a_call_is_pending_does_not_stop_its_retry() {
     let mut driver = Driver::started(config(order()), "");
-    driver.report("approval", Report::Unknown);
+    driver.report("approval", Report::Unknown("no response".into()));
     assert_eq!(driver.submit(Command::Pending { key: APPROVAL }), None);
     driver.wait(SECOND);
     assert_eq!(driver.calls(), "approval approval");
@@ -171,16 +171,15 @@ fn a_late_notice_that_a_call_is_pending_does_not_stop_its_retry() {
 
 /// Two approvers, whose names the pivot returns.
 fn two_approvals() -> Script<(), ()> {
-    let ask = |(), _: Job<()>| async { Err::<String, _>(NotDone::pending()) };
+    let ask = |(), _: Job<()>| async { Err::<String, _>(NotDone::Pending) };
     let pay = |(), job: Job<(), Vec<String>>| async move { Ok(job.takes.join(" and ")) };
     Script::postcard("order")
         .stage([Act::undoable("approval", ask, |(), _| async { Ok(()) }).indexed(|()| 2)])
         .stage([Act::pivot("pay", pay).takes("approval")])
-        .on_error(|_, error| unreachable!("a pending call is no error: {error}"))
 }
 
 fn with_pending_approvals(script: &Script<(), ()>) -> Driver {
-    let mut driver = Driver::begun(config(script.plan()), script.begin(&()).expect("it can be stored"));
+    let mut driver = Driver::begun(config(script.plan()), script.begin(None, &()).expect("it can be stored"));
 
     for run in driver.runs().cloned().collect::<Vec<_>>() {
         let command = script.execute_now((), &run);
@@ -235,14 +234,14 @@ pub(crate) fn the_key_of_another_step_completes_nothing() {
 }
 
 #[test]
-fn the_key_of_a_compensation_completes_it() {
+pub(crate) fn completing_an_action_does_not_end_its_compensation() {
     let script = two_approvals();
     let mut driver = with_pending_approvals(&script);
     driver.submit_and_sync(CANCEL);
 
     let command = script.complete(Key { undo: true, ..APPROVAL }, "approval", &"ann".to_owned()).unwrap();
-    assert_eq!(driver.submit(command), None);
-    assert_eq!(driver.wal.last(), Some(&Record::Step { number: 1, step: 0, end: End::Undone }));
+    assert_eq!(driver.submit(command), Some(Refusal::OtherCall));
+    assert!(!driver.wal.contains(&Record::Step { number: 1, step: 0, end: End::Undone }));
 }
 
 /// During a deployment, a key does not show to which version of a script it belongs.
@@ -267,7 +266,7 @@ fn another_version_of_a_script_does_not_complete_the_step_in_the_place_of_its_ow
     let new =
         Script::postcard("order-2").stage([act("stock")]).stage([act("approval")]).stage([act("charge")]);
 
-    let mut driver = Driver::begun(config(old.plan()), old.begin(&()).unwrap());
+    let mut driver = Driver::begun(config(old.plan()), old.begin(None, &()).unwrap());
     driver.submit_and_sync(old.complete(APPROVAL, "approval", &"ann".to_owned()).unwrap());
 
     let charge = driver.runs().last().unwrap().key;

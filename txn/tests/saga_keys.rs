@@ -36,7 +36,7 @@ fn next_key(lab: &mut Lab<Executor>) -> Key {
 
 /// Starts a saga, and returns the key of its call.
 fn order(lab: &mut Lab<Executor>) -> Key {
-    lab.submit(HOST, Command::Start { plan: "order", input: "".into() });
+    lab.submit(HOST, Command::Start { id: None, plan: "order", input: "".into() });
     next_key(lab)
 }
 

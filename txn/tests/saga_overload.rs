@@ -100,7 +100,7 @@ fn incomplete_sagas(load: &Load, limit: usize) -> usize {
             lab.start(NODE, config.clone()).expect("a valid WAL");
         }
 
-        lab.submit(NODE, Command::Start { plan: "order", input: "".into() });
+        lab.submit(NODE, Command::Start { id: None, plan: "order", input: "".into() });
         incomplete += 1;
         incomplete -= serve_for_an_interval(&mut lab, &mut service, load.request_timeout);
     }

@@ -3,17 +3,18 @@
 //! Each run draws a fixed plan, a generated plan and a script with JSON or postcard, which share the names of their steps. Requests and
 //! reports are late, lost and repeated, and services stay down. Clients cancel, an operator settles and completes calls,
 //! and some commands are invalid. The node is woken late, takes checkpoints, and crashes even within a step. Each
-//! restart draws new settings, and may change a plan.
+//! restart draws new settings, and may change a plan or find a wrong wall clock. Many starts have an id, and are repeated.
 //!
 //! The reference model must allow each step. The oracle compares the events with what the services have done. At the
 //! end, all sagas must end while the outages last, and the node must then complete as many new ones as it may have.
 //!
-//! The search omits conversions between types, and the deprecated `Sagas`.
+//! The search omits conversions between types.
 #![expect(clippy::wildcard_enum_match_arm, reason = "the search ignores irrelevant variants")]
 #![expect(clippy::panic, reason = "all of this module is one test")]
 
 mod design;
 mod format;
+mod ids;
 mod marks;
 mod model;
 mod operator;

@@ -1,11 +1,10 @@
 //! Timeouts and retries of calls.
-#![allow(deprecated, reason = "`Sagas` wraps the executor, so this tests both")]
 
 use core::time::Duration;
 
 use bytes::Bytes;
 use quorate_machine::Lab;
-use quorate_txn::saga::{Command, Config, Event, Plan, Report, Run, Sagas, Step};
+use quorate_txn::saga::executor::{Command, Config, Event, Executor, Plan, Report, Run, Step};
 
 use super::{
     policies::NODE,
@@ -37,10 +36,10 @@ pub(crate) fn a_hung_service_leaves_capacity_for_other_calls() {
     let plans = ["hangs", "works"].map(|name| Plan::new(name).stage([Step::pivot(name)]));
     let config = Config { running_max: 2, ..Config::new(NODE, plans.to_vec()) };
     let call_timeout = config.call_timeout;
-    let mut lab: Lab<Sagas> = Lab::new();
+    let mut lab: Lab<Executor> = Lab::new();
     lab.start(NODE, config).expect("an empty disk");
     for plan in ["hangs"; 20].into_iter().chain(["works"]) {
-        lab.submit(NODE, Command::Start { plan, input: Bytes::new() });
+        lab.submit(NODE, Command::Start { id: None, plan, input: Bytes::new() });
     }
     lab.run(call_timeout + Duration::from_secs(1));
     let mut called = core::iter::from_fn(|| lab.next_event(Duration::ZERO)).map(|(_, event)| event);

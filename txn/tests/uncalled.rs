@@ -1,22 +1,21 @@
 //! A step that was never called is not compensated.
-#![allow(deprecated, reason = "`Sagas` wraps the executor, so this tests both")]
 
 use core::time::Duration;
 
 use quorate_machine::{Lab, NodeId};
-use quorate_txn::saga::{Command, Config, Event, Plan, Report, Run, Sagas, Step};
+use quorate_txn::saga::executor::{Command, Config, Event, Executor, Plan, Report, Run, Step};
 
 const NODE: NodeId = NodeId(1);
 
 /// A lab whose node has been asked to start a saga of its first plan.
-pub(crate) fn lab_with_saga(config: &Config) -> Lab<Sagas> {
+pub(crate) fn lab_with_saga(config: &Config) -> Lab<Executor> {
     let mut lab = Lab::new();
     lab.start(NODE, config.clone()).expect("an empty disk");
-    lab.submit(NODE, Command::Start { plan: config.plans[0].name(), input: "anna".into() });
+    lab.submit(NODE, Command::Start { id: None, plan: config.plans[0].name(), input: "anna".into() });
     lab
 }
 
-pub(crate) fn next_run(lab: &mut Lab<Sagas>) -> Option<Run> {
+pub(crate) fn next_run(lab: &mut Lab<Executor>) -> Option<Run> {
     loop {
         if let Event::Run(run) = lab.next_event(Duration::from_secs(600))?.1 {
             return Some(run);
@@ -24,7 +23,7 @@ pub(crate) fn next_run(lab: &mut Lab<Sagas>) -> Option<Run> {
     }
 }
 
-fn report(lab: &mut Lab<Sagas>, run: &Run, report: Report) {
+fn report(lab: &mut Lab<Executor>, run: &Run, report: Report) {
     lab.submit(NODE, Command::Report { key: run.key, report });
 }
 
@@ -33,7 +32,7 @@ fn a_restart_after_the_last_compensation_does_not_go_on_with_the_next_stage() {
     let plan = Plan::new("trip").stage([Step::undoable("hotel")]).stage([Step::pivot("pay")]);
     let config = Config { attempts_max: 1, ..Config::new(NODE, vec![plan]) };
     let mut lab = lab_with_saga(&config);
-    for answer in [Report::Unknown, Report::Done("".into())] {
+    for answer in [Report::Unknown("no response".into()), Report::Done("".into())] {
         let run = next_run(&mut lab).expect("a call");
         assert_eq!(run.step, "hotel");
         report(&mut lab, &run, answer);
@@ -52,7 +51,11 @@ fn a_step_that_waits_for_its_turn_is_not_compensated() {
     let mut called = Vec::new();
     while let Some(run) = next_run(&mut lab) {
         lab.run(Duration::from_millis(10)); // the report before is on disk
-        report(&mut lab, &run, if run.step == "flight" { Report::Failed } else { Report::Done("".into()) });
+        report(
+            &mut lab,
+            &run,
+            if run.step == "flight" { Report::Failed("refused".into()) } else { Report::Done("".into()) },
+        );
         called.push((run.step, run.key.undo));
     }
     assert_eq!(called, [("flight", false), ("hotel", false), ("hotel", true)]);

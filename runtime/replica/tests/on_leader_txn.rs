@@ -87,13 +87,13 @@ fn transactions_commit() {
 fn sagas_end() {
     let book = async |(): (), _: Job<u32>| Ok(120_u32);
     let cancel = async |(): (), _: Job<u32, Option<u32>>| Ok(());
-    let charge = async |(): (), _: Job<u32>| Err::<(), _>(NotDone::Refused);
+    let charge = async |(): (), _: Job<u32>| Err::<(), _>(NotDone::Refused("refused".into()));
     let trip = Script::postcard("trip")
         .stage([Act::undoable("hotel", book, cancel)])
         .stage([Act::pivot("card", charge)]);
 
     let config = saga::Config::new(OWN, vec![trip.plan()]);
-    let begin = || trip.begin(&100).unwrap();
+    let begin = || trip.begin(None, &100).unwrap();
     let events = run::<Executor>(&config, None, begin, |event| match event {
         executor::Event::Run(run) => Some(trip.execute_now((), run)),
         _ => None,
@@ -127,7 +127,10 @@ fn start_first_saga(lab: &mut Lab<OnLeader<Executor>>) -> (NodeId, saga::Key) {
     );
 
     let (leader, _) = lab.next_event(Duration::from_secs(10)).unwrap();
-    lab.submit(leader, Command::Machine(executor::Command::Start { plan: "order", input: "".into() }));
+    lab.submit(
+        leader,
+        Command::Machine(executor::Command::Start { id: None, plan: "order", input: "".into() }),
+    );
     next_key(lab)
 }
 

@@ -47,7 +47,7 @@ impl Application for Services {
     }
 
     fn command(number: u64) -> executor::Command {
-        executor::Command::Start { plan: "trip", input: payload(number) }
+        executor::Command::Start { id: None, plan: "trip", input: payload(number) }
     }
 
     fn label(event: &executor::Event) -> Option<&'static str> {
@@ -67,7 +67,11 @@ impl Application for Services {
             return None;
         }
 
-        let report = if self.calls % 7 == 0 { Report::Failed } else { Report::Done(payload(self.calls)) };
+        let report = if self.calls % 7 == 0 {
+            Report::Failed("refused".into())
+        } else {
+            Report::Done(payload(self.calls))
+        };
         Some(executor::Command::Report { key: run.key, report })
     }
 }

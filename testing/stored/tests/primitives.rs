@@ -205,7 +205,7 @@ fn assert_compensations_get_their_inputs(data: &str) {
 
     type Deleted = mpsc::Sender<(u32, Option<String>)>;
 
-    let refuse = |_, _: Job<u32>| async { Err::<u32, _>(NotDone::Refused) };
+    let refuse = |_, _: Job<u32>| async { Err::<u32, _>(NotDone::Refused("refused".into())) };
     let create = |_, _: Job<u32, u32>| async { Ok("today".to_owned()) };
     let delete = |deleted: Deleted, job: Job<u32, u32>, disk| async move {
         deleted.send((job.takes, disk))?;

@@ -20,7 +20,7 @@ struct Order {
 
 /// The stored plan, with a policy that it did not have. `R` is the result of a reservation.
 fn script<R: Serialize + DeserializeOwned + Send + 'static>() -> Script<(), Order> {
-    let reserve = |(), _: Job<Order>| async { Err::<R, _>(NotDone::Refused) };
+    let reserve = |(), _: Job<Order>| async { Err::<R, _>(NotDone::Refused("refused".into())) };
     let release = |(), _| async { Err("no response".into()) };
     let pay = |(), job: Job<Order, Vec<R>>| async move { Ok((job.input.cents, job.takes)) };
 
@@ -79,7 +79,7 @@ fn a_wal_with_an_id_keeps_its_keys_and_rejects_another_id() {
     );
 
     lab.start(NODE, charges(NODE)).unwrap();
-    lab.submit(NODE, Command::Start { plan: "order", input: "bob".into() });
+    lab.submit(NODE, Command::Start { id: None, plan: "order", input: "bob".into() });
     lab.run(Duration::from_secs(1));
 
     let calls = lab.node(NODE).unwrap().list().flat_map(|saga| saga.calls);
@@ -93,7 +93,7 @@ fn first_key(directory: &Path) -> Key {
     let folder = Folder::open_for(directory, identity, &[NODE].into()).unwrap();
     let mut runner = Runner::<Executor>::open(folder, charges(NODE), Limits::default()).unwrap();
 
-    runner.inbox().submit(Tag(1), Command::Start { plan: "order", input: "ann".into() }).unwrap();
+    runner.inbox().submit(Tag(1), Command::Start { id: None, plan: "order", input: "ann".into() }).unwrap();
     loop {
         if let Output::Emit(Event::Run(run)) = runner.next_output().unwrap().unwrap() {
             return run.key;

@@ -1,15 +1,14 @@
 //! A saga that was killed after its first step, written by `examples/trip.rs`.
-#![allow(deprecated, reason = "the data was written by `Sagas`, which must still read it")]
 
 use std::path::Path;
 
 use bytes::Bytes;
 use quorate_machine::{NodeId, Tag};
-use quorate_txn::saga::{Command, Config, Event, Key, Plan, Report, Run, SagaId, Sagas, Step};
+use quorate_txn::saga::executor::{Command, Config, Event, Executor, Key, Plan, Report, SagaId, Step};
 
 use crate::running::{Node, copy, start, stop};
 
-fn node(data: &Path) -> Vec<Node<Sagas>> {
+fn node(data: &Path) -> Vec<Node<Executor>> {
     let plan = Plan::new("trip")
         .stage([Step::undoable("flight"), Step::undoable("hotel")])
         .stage([Step::pivot("payment").takes("flight").takes("hotel")]);
@@ -22,15 +21,19 @@ fn key(saga: u64, step: u32) -> Key {
 
 /// Expects this call, and does it.
 async fn book(
-    node: &mut Node<Sagas>,
+    node: &mut Node<Executor>,
     key: Key,
     step: &'static str,
-    takes: &[&'static str],
+    takes: &[(&str, &'static str)],
     booking: &'static str,
 ) {
-    let takes = takes.iter().map(|booking| Bytes::from(*booking)).collect();
-    let run = Run { key, step, input: "anna".into(), takes, attempt: 1 };
-    assert_eq!(node.event().await, Event::Run(run));
+    let event = node.event().await;
+    let Event::Run(run) = event else { unreachable!("{event:?} is no call") };
+    assert_eq!((run.key, run.step, &*run.input, run.attempt), (key, step, &b"anna"[..], 1));
+    for (taken, booking) in takes {
+        assert_eq!(run.takes.get(taken), Some(&Bytes::from(*booking)));
+    }
+
     let report = Command::Report { key, report: Report::Done(booking.into()) };
     assert_eq!(node.call(report).await, Event::Noted { tag: Tag(1) });
 }
@@ -45,10 +48,14 @@ async fn a_trip_goes_on_where_it_was_killed() {
 
     let mut running = node(data.path());
     let trips = &mut running[0];
-    book(trips, key(1, 2), "payment", &["flight-1", "hotel-1"], "payment-1").await;
-    assert_eq!(trips.event().await, Event::Ended { saga: key(1, 0).saga, is_done: true });
+    book(trips, key(1, 2), "payment", &[("flight", "flight-1"), ("hotel", "hotel-1")], "payment-1").await;
+    let ended = trips.event().await;
+    assert!(
+        matches!(ended, Event::Ended { saga, outcome: Ok(_), .. } if saga == key(1, 0).saga),
+        "{ended:?}"
+    );
 
-    let next = trips.call(Command::Start { plan: "trip", input: "ben".into() }).await;
+    let next = trips.call(Command::Start { id: None, plan: "trip", input: "ben".into() }).await;
     assert_eq!(next, Event::Started { tag: Tag(1), saga: key(2, 0).saga });
 
     stop(running).await;

@@ -33,9 +33,9 @@ async fn ask(requests: Requests, job: Job<Order>) -> Result<String, NotDone> {
     }
 
     match request {
-        Request::Open => Err(NotDone::pending()),
+        Request::Open => Err(NotDone::Pending),
         Request::ApprovedBy(name) => Ok(name.clone()),
-        Request::Closed => Err(NotDone::Refused),
+        Request::Closed => Err(NotDone::Refused("the request is closed".into())),
     }
 }
 
@@ -88,7 +88,7 @@ fn an_order_waits_for_its_approval_across_a_restart() -> Result<(), Box<dyn Erro
 
     let mut lab = Lab::new();
     lab.start(node, config.clone())?;
-    lab.submit(node, script.begin(&Order { cents: 250, approve_by: SystemTime::now() + 3 * DAY })?);
+    lab.submit(node, script.begin(None, &Order { cents: 250, approve_by: SystemTime::now() + 3 * DAY })?);
     assert!(serve(&mut lab).is_none());
     lab.start(node, config)?; // a restart
     assert!(serve(&mut lab).is_none());

@@ -58,7 +58,7 @@ fn serve_with<R: Debug + Serialize + DeserializeOwned + Send + 'static>(
     let charge = |(), job: Job<String>| async move { Ok(serde_json::from_str::<R>(&job.input)?) };
     let ship = |(), job: Job<String, R>| {
         println!("{} ships {:?}", job.resource, job.takes);
-        ready(Err::<(), _>(NotDone::pending()))
+        ready(Err::<(), _>(NotDone::Pending))
     };
     let script = Script::json("order")
         .stage([Act::pivot("charge", charge)])
@@ -66,7 +66,7 @@ fn serve_with<R: Debug + Serialize + DeserializeOwned + Send + 'static>(
 
     let execute = |run: &_| script.execute_now((), run);
     drive(path, vec![script.plan()], execute, |verb, argument| match verb {
-        "order" => Ok(script.begin(&argument.to_owned())?),
+        "order" => Ok(script.begin(None, &argument.to_owned())?),
         _ => Ok(script.complete(argument.parse()?, "ship", &())?),
     })
 }

@@ -29,7 +29,7 @@ where
     let release = |(), _| async { Err("the warehouse is down".into()) };
     let ask = |(), job: Job<I>| async move {
         println!("{} waits", job.resource);
-        Err::<String, _>(NotDone::pending())
+        Err::<String, _>(NotDone::Pending)
     };
     let charge = |(), job: Job<I, String>| async move {
         println!("charged {:?} for {}", job.input, job.takes);
@@ -58,8 +58,8 @@ pub(crate) fn serve(arguments: &[&str]) -> Result<(), Box<dyn Error>> {
     let execute =
         |run: &Run| if run.plan == "order" { old.execute_now((), run) } else { new.execute_now((), run) };
     drive(path, plans, execute, |verb, argument| match verb {
-        "order" => Ok(old.begin(&Order { cents: argument.parse()? })?),
-        "order-2" => Ok(new.begin(&OrderWithCoupon { cents: argument.parse()?, coupon: None })?),
+        "order" => Ok(old.begin(None, &Order { cents: argument.parse()? })?),
+        "order-2" => Ok(new.begin(None, &OrderWithCoupon { cents: argument.parse()?, coupon: None })?),
         "approve" => Ok(old.complete(argument.parse()?, "approval", &"ann".to_owned())?),
         "cancel" => Ok(Command::Cancel { saga: argument.parse()? }),
         _ => Ok(Command::Settle { key: argument.parse()? }),

@@ -51,6 +51,27 @@ pub(super) const JSON_TUPLE: &str = "a step that takes several results as JSON i
 pub(super) const OTHER_FORMAT: &str = "a completion has the other format";
 pub(super) const FORMAT_CHANGED: &str = "a node does not start with the other format";
 pub(super) const ENDED_IN_OUTAGE: &str = "the last sagas end while a service stays down";
+pub(super) const INVALID_ID: &str = "a start has an empty or overlong id";
+pub(super) const REPEATED_BEFORE_SYNC: &str = "a start is repeated before it is durable";
+pub(super) const REPEATED_AFTER_RESTART: &str = "the start of an open saga is repeated after a restart";
+pub(super) const REPEATED_AFTER_END: &str = "a start is repeated after the end of its saga";
+pub(super) const REPEATED_AFTER_BOTH: &str = "a start is repeated after the end and a restart";
+pub(super) const ID_OF_OPEN_SAGA: &str = "another start has the id of an open saga";
+pub(super) const ID_OF_ENDED_SAGA: &str = "another start has the id of a remembered saga";
+pub(super) const ID_REUSED: &str = "a start has a forgotten id";
+pub(super) const TOO_MANY_OUTCOMES: &str = "a start finds too many young outcomes";
+pub(super) const RESULTS_REMEMBERED: &str = "the results of a saga are remembered";
+pub(super) const RESULTS_DROPPED: &str = "the results of a saga are too large to be remembered";
+pub(super) const KEPT_ALTHOUGH_OLD: &str = "an old outcome is kept, because no limit is exceeded";
+pub(super) const KEPT_ALTHOUGH_FULL: &str = "a young outcome is kept, although a limit is exceeded";
+pub(super) const FORGOTTEN_FOR_BYTES: &str = "an outcome is forgotten for `remember_bytes`";
+pub(super) const FORGOTTEN_FOR_COUNT: &str = "an outcome is forgotten for `remembered_max`";
+pub(super) const FORGOTTEN_FROM_THE_FUTURE: &str =
+    "an outcome that a wrong clock puts into the future is forgotten";
+pub(super) const REASON_RECOVERED: &str = "a restart finds the reason for a compensation";
+pub(super) const REASON_WITHOUT_FAILURE: &str =
+    "a crash keeps a reason, and loses the record that follows it";
+pub(super) const COMPLETED_COMPENSATION: &str = "a completion has the key of a compensation";
 
 pub(super) const ALL: &[&str] = &[
     COMPLETED,
@@ -99,4 +120,23 @@ pub(super) const ALL: &[&str] = &[
     OTHER_FORMAT,
     FORMAT_CHANGED,
     ENDED_IN_OUTAGE,
+    INVALID_ID,
+    REPEATED_BEFORE_SYNC,
+    REPEATED_AFTER_RESTART,
+    REPEATED_AFTER_END,
+    REPEATED_AFTER_BOTH,
+    ID_OF_OPEN_SAGA,
+    ID_OF_ENDED_SAGA,
+    ID_REUSED,
+    TOO_MANY_OUTCOMES,
+    RESULTS_REMEMBERED,
+    RESULTS_DROPPED,
+    KEPT_ALTHOUGH_OLD,
+    KEPT_ALTHOUGH_FULL,
+    FORGOTTEN_FOR_BYTES,
+    FORGOTTEN_FOR_COUNT,
+    FORGOTTEN_FROM_THE_FUTURE,
+    REASON_RECOVERED,
+    REASON_WITHOUT_FAILURE,
+    COMPLETED_COMPENSATION,
 ];

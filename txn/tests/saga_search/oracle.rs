@@ -94,6 +94,11 @@ impl Oracle {
         self.history(id, design, input);
     }
 
+    /// A start with the caller's id may be confirmed more than once, but only with the plan and input of its saga.
+    pub(super) fn on_joined(&mut self, id: SagaId, design: &Design, input: &Bytes) {
+        self.history(id, design, input);
+    }
+
     pub(super) fn on_cancel_accepted(&mut self, id: SagaId) {
         self.cancelled.insert(id);
     }
@@ -144,9 +149,9 @@ impl Oracle {
             }
         }
 
-        if let Err(Failure::Step { step: name, index, .. }) = *outcome {
+        if let Err(Failure::Step { step: name, index, .. }) = outcome {
             let mut effects = history.compensated_effects.iter().map(|step| &history.steps[*step]);
-            if effects.any(|step| step.name == name && step.index == index) {
+            if effects.any(|step| step.name == name && step.index == *index) {
                 marks.insert(marks::EFFECT_OF_FAILURE);
             }
         }

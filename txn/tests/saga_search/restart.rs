@@ -1,5 +1,7 @@
 //! Restarts of the node, each of which may deploy changed plans.
 
+use core::time::Duration;
+
 use quorate_sim::harness::pick;
 use quorate_txn::saga::{
     End,
@@ -11,7 +13,7 @@ use super::{
     design::{Design, Form, StepSpec},
     format::Format,
     marks, one_in,
-    world::{Process, World},
+    world::{Boot, Process, World},
 };
 
 impl World {
@@ -20,24 +22,37 @@ impl World {
         self.marks.extend(self.process.model.marks());
         self.wal.crash(&mut self.rng);
         let image = self.wal.image();
+        self.started_at = self.true_time() + Duration::from_millis(pick(&mut self.rng, &[0, 0, 30, 500]));
+        let boot = Boot::new(self.now, self.read_wall_clock(), &self.wal);
 
         let mut designs: Vec<_> = self.process.workers.iter().map(|worker| worker.design.clone()).collect();
         for design in &mut designs {
             design.draw_settings(&mut self.rng);
         }
-        self.check_changed_types(&designs, &image);
+        self.check_changed_types(&designs, &image, &boot);
         if one_in(&mut self.rng, 2) {
-            if let Some(process) = self.start_with_changed_plan(&designs, &image) {
+            if let Some(process) = self.start_with_changed_plan(&designs, &image, &boot) {
                 self.process = process;
                 return;
             }
         }
 
-        self.process = Process::start(designs, &image, self.now, &mut self.rng).expect("no plan has changed");
+        self.process = Process::start(designs, &image, &boot, &mut self.rng).expect("no plan has changed");
+    }
+
+    /// A wrong wall clock is ahead or behind, and outcomes may then be forgotten early.
+    fn read_wall_clock(&mut self) -> Duration {
+        if !self.has_wrong_clocks || !one_in(&mut self.rng, 3) {
+            return self.started_at;
+        }
+
+        self.id_oracle.allow_retention(Duration::ZERO);
+        let error = Duration::from_millis(pick(&mut self.rng, &[100, 3_600_000]));
+        if one_in(&mut self.rng, 2) { self.started_at + error } else { self.started_at.saturating_sub(error) }
     }
 
     /// The node must not start if a script cannot decode a value. Instead of a type, this changes the stored bytes.
-    fn check_changed_types(&mut self, designs: &[Design], image: &Image) {
+    fn check_changed_types(&mut self, designs: &[Design], image: &Image, boot: &Boot) {
         let Some(design) = designs.iter().find(|design| design.form == Form::Script) else { return };
         let mut changed = image.clone();
         let Some((&number, kept)) = changed.sagas.iter_mut().find(|(_, kept)| kept.plan == design.name)
@@ -69,7 +84,7 @@ impl World {
         }
         *value = bytes.into();
 
-        let started = Process::start(designs.to_vec(), &changed, self.now, &mut self.rng);
+        let started = Process::start(designs.to_vec(), &changed, boot, &mut self.rng);
         let saga = SagaId { node: NODE, number };
         if design.format == Format::Json {
             let error = started.err().expect("a value has changed").to_string();
@@ -81,7 +96,7 @@ impl World {
     }
 
     /// The node must reject the change if it affects an open saga, and only then.
-    fn start_with_changed_plan(&mut self, designs: &[Design], image: &Image) -> Option<Process> {
+    fn start_with_changed_plan(&mut self, designs: &[Design], image: &Image, boot: &Boot) -> Option<Process> {
         let mut changed = designs.to_vec();
         let position = below(&mut self.rng, changed.len());
         let before = &designs[position];
@@ -97,7 +112,7 @@ impl World {
                 && (is_removed || !have_same_steps(before, &changed[position], &kept.input))
         });
         let has_other_format = !is_removed && changed[position].format != before.format;
-        let started = Process::start(changed, image, self.now, &mut self.rng);
+        let started = Process::start(changed, image, boot, &mut self.rng);
         let Some((&number, kept)) = affected else {
             let process = started.expect("the change affects no open saga");
             if !image.sagas.is_empty() {

@@ -20,6 +20,7 @@ const MOVES: usize = 500;
 #[derive(Clone, Copy, Debug)]
 enum Move {
     Start,
+    StartAgain,
     StartOdd,
     StartAndCancel,
     Serve,
@@ -41,6 +42,7 @@ enum Move {
 fn draw_moves(rng: &mut Rng) -> Vec<Move> {
     let weights = [
         (Move::Start, 8),
+        (Move::StartAgain, 6),
         (Move::StartOdd, 1),
         (Move::StartAndCancel, 1),
         (Move::Serve, 50),
@@ -69,6 +71,7 @@ pub(super) fn run(seed: u64) -> Marks {
     let mut world = World::new(seed);
     world.services.fault_odds = Some(pick(&mut world.rng, &[2, 3, 8]));
     world.services.has_approvals = one_in(&mut world.rng, 4);
+    world.has_wrong_clocks = one_in(&mut world.rng, 3);
     world.crash_odds = pick(&mut world.rng, &[None, Some(300), Some(60)]);
     let moves = draw_moves(&mut world.rng);
 
@@ -89,6 +92,7 @@ impl World {
     fn make_move(&mut self, next: Move, widths: &[u32]) {
         match next {
             Move::Start => self.start_saga(widths),
+            Move::StartAgain => self.repeat_start(),
             Move::StartOdd => self.start_odd_saga(),
             Move::StartAndCancel => self.start_and_cancel(widths[widths.len() - 1]),
             Move::Serve => self.serve_any_request(),
@@ -199,7 +203,8 @@ impl World {
         let before = self.oracle.completed();
         let sagas_max = self.process.config.sagas_max;
         for _ in 0..=sagas_max {
-            self.start_saga(&[1]);
+            let start = self.draw_start(None, &[1]);
+            self.submit(start);
         }
 
         self.run_until_idle();

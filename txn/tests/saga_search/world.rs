@@ -1,7 +1,10 @@
 //! The node with its driver: it has each step checked, and then performs its effects.
 
 use core::time::Duration;
-use std::{collections::BTreeMap, rc::Rc};
+use std::{
+    collections::{BTreeMap, VecDeque},
+    rc::Rc,
+};
 
 use quorate_machine::{EffectOf, Input, InputOf, Machine, Outbox, OutboxOf, Rng};
 use quorate_sim::harness::pick;
@@ -12,12 +15,13 @@ use quorate_txn::saga::executor::{
 use super::{
     NODE, below,
     design::{Design, Form},
+    ids::IdOracle,
     marks::Marks,
     model::Model,
     one_in,
     oracle::{Ending, Oracle},
     services::{Answer, Services},
-    wal::Wal,
+    wal::{EndedSaga, Wal},
     worker::Worker,
 };
 
@@ -25,6 +29,10 @@ pub(super) struct World {
     pub(super) rng: Rng,
     /// The node's clock.
     pub(super) now: Time,
+    /// The true wall-clock time at which the process has started, since the Unix epoch.
+    pub(super) started_at: Duration,
+    /// Whether a restart may find a wrong wall clock.
+    pub(super) has_wrong_clocks: bool,
     pub(super) process: Process,
     pub(super) wal: Wal,
     pub(super) services: Services,
@@ -34,7 +42,31 @@ pub(super) struct World {
     /// The node crashes within one of this many steps. `None` once crashes have ended.
     pub(super) crash_odds: Option<u64>,
     pub(super) oracle: Oracle,
+    pub(super) id_oracle: IdOracle,
+    /// The starts with an id that clients have submitted.
+    pub(super) starts: Vec<Command>,
     pub(super) marks: Marks,
+}
+
+/// What a process finds at its start, besides its image.
+#[derive(Clone, Debug)]
+pub(super) struct Boot {
+    pub(super) now: Time,
+    /// The reading of the wall clock.
+    pub(super) unix_nanos: u64,
+    /// The number of the latest saga.
+    pub(super) begun: u64,
+    pub(super) remembered: VecDeque<EndedSaga>,
+}
+
+/// The wall-clock time of the first start.
+const FIRST_START: Duration = Duration::from_secs(100_000);
+
+impl Boot {
+    pub(super) fn new(now: Time, wall_clock: Duration, wal: &Wal) -> Self {
+        let unix_nanos = u64::try_from(wall_clock.as_nanos()).expect("a short run");
+        Self { now, unix_nanos, begun: wal.image().begun, remembered: wal.remembered() }
+    }
 }
 
 /// What a crash loses.
@@ -59,7 +91,7 @@ impl Process {
     pub(super) fn start(
         designs: Vec<Design>,
         image: &Image,
-        now: Time,
+        boot: &Boot,
         rng: &mut Rng,
     ) -> Result<Self, RecoverError> {
         let workers: Vec<_> = designs.iter().map(|design| Rc::new(Worker::new(design.clone()))).collect();
@@ -69,12 +101,17 @@ impl Process {
             attempts_max: pick(rng, &[1, 1, 2, 3]),
             running_max: pick(rng, &[1, 2, 3, 4, 6, 100]),
             sagas_max: pick(rng, &[1, 3, 4, 6]),
-            data_bytes_max: 36 + below(rng, 4),
+            // Only the larger limits allow results to be remembered.
+            data_bytes_max: pick(rng, &[36, 36, 700, 1_200]) + below(rng, 4),
+            remember_for: Duration::from_millis(pick(rng, &[1, 50, 300, 60_000])),
+            remember_bytes: pick(rng, &[0, 700, 2_000, usize::MAX]),
+            remembered_max: pick(rng, &[1, 2, 4, 100]),
             ..Config::new(NODE, workers.iter().map(|worker| worker.plan()).collect())
         };
 
-        let node = Executor::recover(config.clone(), image.clone(), Seed::from_parts(rng.draw(), 0), now)?;
-        let model = Model::recover(config.clone(), designs, image, now);
+        let seed = Seed::from_parts(rng.draw(), boot.unix_nanos);
+        let node = Executor::recover(config.clone(), image.clone(), seed, boot.now)?;
+        let model = Model::recover(config.clone(), designs, image, boot);
         model.check_queries(&node);
         let unanswered = BTreeMap::new();
         Ok(Self { node, config, workers, model, unanswered, last_tag: Tag(0), out: Outbox::new() })
@@ -94,19 +131,30 @@ impl World {
             Design::draw("generated", Form::Generated, &mut rng),
             Design::draw("script", Form::Script, &mut rng),
         ];
-        let process = Process::start(designs, &Image::default(), Time::ZERO, &mut rng);
+        let wal = Wal::default();
+        let boot = Boot::new(Time::ZERO, FIRST_START, &wal);
+        let process = Process::start(designs, &Image::default(), &boot, &mut rng);
         Self {
             rng,
             now: Time::ZERO,
+            started_at: FIRST_START,
+            has_wrong_clocks: false,
             process: process.expect("the plans are valid"),
-            wal: Wal::default(),
+            wal,
             services: Services::default(),
             requests: Vec::new(),
             responses: Vec::new(),
             crash_odds: None,
             oracle: Oracle::default(),
+            id_oracle: IdOracle::default(),
+            starts: Vec::new(),
             marks: Marks::new(),
         }
+    }
+
+    /// The true wall-clock time, since the Unix epoch.
+    pub(super) fn true_time(&self) -> Duration {
+        self.started_at + self.process.model.uptime()
     }
 
     pub(super) fn submit(&mut self, command: Command) {
@@ -124,6 +172,7 @@ impl World {
     }
 
     pub(super) fn step(&mut self, input: InputOf<Executor>) {
+        self.id_oracle.allow_retention(self.process.config.remember_for);
         let is_wake = matches!(input, Input::Wake);
         let Process { node, model, out, .. } = &mut self.process;
         node.step(self.now, input.clone(), out);
@@ -167,7 +216,11 @@ impl World {
                 self.oracle.on_run(&run, &worker.design, &self.services);
                 self.requests.push(Request { run, worker });
             }
-            Event::Ended { saga, plan, input, outcome, .. } => {
+            Event::Ended { saga, id, plan, input, outcome, .. } => {
+                if let Some(id) = id {
+                    self.id_oracle.on_ended(&id, saga, &outcome, self.true_time());
+                }
+
                 let worker = self.process.worker(plan);
                 let ending = Ending { id: saga, design: &worker.design, input: &input, outcome: &outcome };
                 self.oracle.on_ended(&ending, &self.services, &mut self.marks);
@@ -181,8 +234,12 @@ impl World {
 
     fn on_response(&mut self, command: &Command, response: &Event) {
         match (command, response) {
-            (Command::Start { plan, input }, Event::Started { saga, .. }) => {
+            (Command::Start { id: None, plan, input }, Event::Started { saga, .. }) => {
                 self.oracle.on_started(*saga, &self.process.worker(plan).design, input);
+            }
+            (Command::Start { id: Some(id), plan, input }, Event::Started { saga, .. }) => {
+                self.id_oracle.on_started(id, *saga, self.true_time());
+                self.oracle.on_joined(*saga, &self.process.worker(plan).design, input);
             }
             (Command::Cancel { saga }, Event::CancelAccepted { .. }) => self.oracle.on_cancel_accepted(*saga),
             (Command::Settle { key }, Event::Noted { .. }) => self.oracle.on_settled(*key),

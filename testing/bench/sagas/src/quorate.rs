@@ -54,7 +54,7 @@ pub(crate) async fn run<T: Value>(workload: &Workload, value: &T) -> Duration {
     let start_time = cpu_time();
     for _ in 0..workload.sagas / workload.concurrent {
         for _ in 0..workload.concurrent {
-            driver.submit(script.begin(&()).expect("the input can be stored"));
+            driver.submit(script.begin(None, &()).expect("the input can be stored"));
         }
 
         while let Some(run) = driver.runs.pop_front() {

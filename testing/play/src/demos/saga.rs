@@ -51,7 +51,7 @@ impl Demo for SagaDemo {
         let text = format!("A client asks {id} to transfer 30 from Anna at n2 to Ben at n3.");
         context.add_caption(Importance::Major, text);
         self.orchestrator = Some(id);
-        context.submit(Command::Start { plan: "payment", input: Bytes::new() });
+        context.submit(Command::Start { id: None, plan: "payment", input: Bytes::new() });
     }
 
     fn on_event(&mut self, event: Event, context: &mut Context<'_, Executor>) {

@@ -33,7 +33,7 @@ impl Workload for Cluster {
     }
 
     fn commands(_: &Self::Machine, number: usize) -> Vec<Command<executor::Command>> {
-        vec![Command::Machine(executor::Command::Start { plan: "plan", input: payload(number) })]
+        vec![Command::Machine(executor::Command::Start { id: None, plan: "plan", input: payload(number) })]
     }
 
     fn is_success(_: NodeId, event: &EventOf<Self>) -> bool {

@@ -35,7 +35,7 @@ impl Workload for Cluster {
     }
 
     fn commands(_: &Self::Machine, number: usize) -> Vec<Command> {
-        vec![Command::Start { plan: "plan", input: payload(number) }]
+        vec![Command::Start { id: None, plan: "plan", input: payload(number) }]
     }
 
     fn is_success(_: NodeId, event: &Event) -> bool {
@@ -47,7 +47,7 @@ impl Workload for Cluster {
 
         // The size of a saga's payload decides which of its steps fails, and how.
         let report = match (run.input.len(), run.step) {
-            (0, "second") => Report::Failed,
+            (0, "second") => Report::Failed("refused".into()),
             (2, "first") | (30, "second") => return, // the call times out
             _ => Report::Done(run.input),
         };

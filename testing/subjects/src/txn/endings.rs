@@ -1,13 +1,11 @@
 //! The check that every saga ends, which both saga simulations share. It follows the events, because a node that
 //! has lost a saga no longer lists it as open.
-#![allow(deprecated, reason = "it also checks `Sagas`")]
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_sim::{Invariant, Step, StepKind, Subject, View};
-use quorate_txn::saga::{SagaId, executor, legacy};
+use quorate_txn::saga::executor::{Event, Executor, SagaId};
 
-use super::{trips::Trips, vms::Vms};
 use crate::observe::events;
 
 const NAME: &str = "each saga ends in one way";
@@ -64,54 +62,28 @@ impl SagasEnd {
     }
 }
 
-impl Invariant<Vms> for SagasEnd {
+impl<S: Subject<Machine = Executor>> Invariant<S> for SagasEnd {
     fn name(&self) -> &'static str {
         NAME
     }
 
-    fn after(&mut self, _: &View<'_, Vms>, step: &Step<'_, Vms>) -> Result<(), String> {
+    fn after(&mut self, _: &View<'_, S>, step: &Step<'_, S>) -> Result<(), String> {
         if step.kind == StepKind::Started {
             self.ended_since_start.retain(|saga| saga.node != step.node);
         }
 
         for event in events(step) {
             match event {
-                executor::Event::Started { saga, .. } => self.on_started(*saga)?,
-                executor::Event::Run(run) => self.on_call(run.key.saga),
-                executor::Event::Ended { saga, outcome, .. } => self.on_ended(*saga, outcome.is_ok())?,
+                Event::Started { saga, .. } => self.on_started(*saga)?,
+                Event::Run(run) => self.on_call(run.key.saga),
+                Event::Ended { saga, outcome, .. } => self.on_ended(*saga, outcome.is_ok())?,
                 _ => {}
             }
         }
         Ok(())
     }
 
-    fn at_rest(&mut self, view: &View<'_, Vms>) -> Result<(), String> {
-        self.check_all_ended(view)
-    }
-}
-
-impl Invariant<Trips> for SagasEnd {
-    fn name(&self) -> &'static str {
-        NAME
-    }
-
-    fn after(&mut self, _: &View<'_, Trips>, step: &Step<'_, Trips>) -> Result<(), String> {
-        if step.kind == StepKind::Started {
-            self.ended_since_start.retain(|saga| saga.node != step.node);
-        }
-
-        for event in events(step) {
-            match event {
-                legacy::Event::Started { saga, .. } => self.on_started(*saga)?,
-                legacy::Event::Run(run) => self.on_call(run.key.saga),
-                legacy::Event::Ended { saga, is_done } => self.on_ended(*saga, *is_done)?,
-                _ => {}
-            }
-        }
-        Ok(())
-    }
-
-    fn at_rest(&mut self, view: &View<'_, Trips>) -> Result<(), String> {
+    fn at_rest(&mut self, view: &View<'_, S>) -> Result<(), String> {
         self.check_all_ended(view)
     }
 }

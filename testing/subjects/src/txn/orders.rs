@@ -1,10 +1,9 @@
-//! SagaId scripts with a type mismatch: the step that charges a price uses another type for it than the step
+//! Saga scripts with a type mismatch: the step that charges a price uses another type for it than the step
 //! that returns it.
-#![allow(deprecated, reason = "this is the compatibility test of `Sagas`")]
 
 use bytes::Bytes;
 use quorate_machine::Rng;
-use quorate_txn::saga::{Act, Command, Job, Plan, Report, Run, SagaId, Script};
+use quorate_txn::saga::executor::{Act, Command, Job, Plan, Report, Run, SagaId, Script};
 use serde::{Serialize, de::DeserializeOwned};
 
 /// The input of an order is its price.
@@ -45,7 +44,7 @@ pub(super) fn plans() -> impl Iterator<Item = Plan> {
 pub(super) fn start(rng: &mut Rng) -> Command {
     let [name, price, ..] = rng.draw().to_le_bytes();
     let script = script(NAMES[usize::from(name) % NAMES.len()]);
-    script.start(&i8::from_le_bytes([price])).expect("postcard can write a number")
+    script.begin(None, &i8::from_le_bytes([price])).expect("postcard can write a number")
 }
 
 /// Whether an operator reports the price of this order, without the encoding of its script.
@@ -62,8 +61,7 @@ pub(super) fn answer(run: &Run) -> Option<Command> {
         return Some(Command::Report { key: run.key, report: Report::Done("by hand".into()) });
     }
 
-    let script = NAMES.into_iter().map(script).find(|script| script.has(run))?;
-    Some(script.answer_now((), run))
+    Some(script(run.plan).execute_now((), run))
 }
 
 /// Whether the answer says that another price was charged than the order has.

@@ -193,22 +193,21 @@ fn random_key(g: &mut Gen, open: usize) -> Key {
     Key { saga, step: u32::try_from(below(g, 6)).unwrap_or(0), undo: below(g, 4) == 0 }
 }
 
-#[allow(deprecated, reason = "this is the compatibility test of `Sagas`")]
 impl Scripted for Trips {
-    fn message(&self, _: &mut Gen, _: &saga::Sagas) {}
+    fn message(&self, _: &mut Gen, _: &Executor) {}
 
-    fn plausible_command(&self, g: &mut Gen, near: &saga::Sagas) -> saga::Command {
+    fn plausible_command(&self, g: &mut Gen, near: &Executor) -> executor::Command {
         let key = match near.stuck().next() {
             Some(stuck) if bool::arbitrary(g) => stuck,
             _ => random_key(g, near.open()),
         };
         match below(g, 12) {
-            0 => saga::Command::Start { plan: "nowhere", input: Bytes::new() },
+            0 => executor::Command::Start { id: None, plan: "nowhere", input: Bytes::new() },
             1..4 => self.command(u64::arbitrary(g), &mut Rng::new(0)),
-            4 => saga::Command::Settle { key },
-            5 => saga::Command::Report { key, report: Report::Failed },
-            6 => saga::Command::Report { key, report: Report::Unknown },
-            _ => saga::Command::Report { key, report: Report::Done(Bytes::from_static(b"done")) },
+            4 => executor::Command::Settle { key },
+            5 => executor::Command::Report { key, report: Report::Failed("refused".into()) },
+            6 => executor::Command::Report { key, report: Report::Unknown("no response".into()) },
+            _ => executor::Command::Report { key, report: Report::Done(Bytes::from_static(b"done")) },
         }
     }
 
@@ -271,6 +270,7 @@ impl Scripted for Trips {
             running_max,
             sagas_max,
             data_bytes_max,
+            ..saga::Config::new(id, Vec::new())
         })
     }
 
@@ -300,7 +300,9 @@ impl Scripted for Trips {
     fn depends_on_disk(&self, effect: &EffectOf<Self>) -> Option<bool> {
         match effect {
             Effect::Emit(event) => match event {
-                saga::Event::Started { .. } | saga::Event::Run(_) | saga::Event::Ended { .. } => Some(true),
+                executor::Event::Started { .. } | executor::Event::Run(_) | executor::Event::Ended { .. } => {
+                    Some(true)
+                }
                 _ => None,
             },
             Effect::Send { .. } | Effect::Persist { .. } => None,
@@ -325,8 +327,8 @@ impl Scripted for Vms {
             0..3 => self.command(u64::arbitrary(g), &mut Rng::new(u64::arbitrary(g))),
             3 | 4 => executor::Command::Cancel { saga: key.saga },
             5 => executor::Command::Settle { key: near.stuck().next().unwrap_or(key) },
-            6 => executor::Command::Report { key, report: Report::Failed },
-            7 | 8 => executor::Command::Report { key, report: Report::Unknown },
+            6 => executor::Command::Report { key, report: Report::Failed("refused".into()) },
+            7 | 8 => executor::Command::Report { key, report: Report::Unknown("no response".into()) },
             9 => executor::Command::Pending { key },
             _ => executor::Command::Report { key, report: Report::Done(Bytes::from_static(b"done")) },
         }

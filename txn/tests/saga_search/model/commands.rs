@@ -1,5 +1,7 @@
 //! Which commands the model accepts, and when it responds.
 
+use std::sync::Arc;
+
 use quorate_txn::saga::{
     End,
     executor::{Bytes, Command, Event, Key, Record, Refusal, Report, SagaId, Tag},
@@ -7,7 +9,7 @@ use quorate_txn::saga::{
 
 use super::{
     super::marks,
-    Due, Model,
+    Due, Model, Unsynced,
     call::{Call, State},
     saga::{OpenSaga, Phase},
 };
@@ -21,7 +23,7 @@ pub(super) struct Deferred {
 impl Model {
     pub(super) fn on_command(&mut self, tag: Tag, command: Command) -> Option<Deferred> {
         let result = match &command {
-            Command::Start { plan, input } => self.start(tag, plan, input),
+            Command::Start { id, plan, input } => self.start(tag, id.as_ref(), plan, input),
             Command::Report { key, report } => self.report(tag, *key, None, report),
             Command::Complete { key, step, result, .. } => {
                 self.report(tag, *key, Some(step), &Report::Done(result.clone()))
@@ -45,7 +47,7 @@ impl Model {
         }
     }
 
-    fn reject<T>(&mut self, mark: &'static str, refusal: Refusal) -> Result<T, Refusal> {
+    pub(super) fn reject<T>(&mut self, mark: &'static str, refusal: Refusal) -> Result<T, Refusal> {
         self.cx.mark(mark);
         Err(refusal)
     }
@@ -61,17 +63,30 @@ impl Model {
         Ok(())
     }
 
-    fn start(&mut self, tag: Tag, plan: &'static str, input: &Bytes) -> Result<Option<Deferred>, Refusal> {
+    fn start(
+        &mut self,
+        tag: Tag,
+        id: Option<&Arc<str>>,
+        plan: &'static str,
+        input: &Bytes,
+    ) -> Result<Option<Deferred>, Refusal> {
         let Some(design) = self.designs.iter().position(|design| design.name == plan) else {
             return self.reject(marks::UNKNOWN_PLAN, Refusal::UnknownPlan);
         };
+        if let Some(id) = id {
+            if let Some(number) = self.find_saga(id, plan, input)? {
+                self.repeat_start(tag, number);
+                return Ok(None);
+            }
+        }
+
         self.check_size(input)?;
         if self.sagas.len() >= self.cx.config.sagas_max {
             return self.reject(marks::BUSY, Refusal::Busy);
         }
 
-        let number = self.begun + 1;
-        let Some(mut saga) = OpenSaga::new(number, &self.designs[design], input) else {
+        let number = if self.begun == 0 { self.boot.unix_nanos / 1_000 } else { self.begun + 1 };
+        let Some(mut saga) = OpenSaga::new(number, id.cloned(), &self.designs[design], input) else {
             self.cx.mark(marks::INVALID_PLAN);
             self.cx.due.push(Due::InvalidPlan(tag));
             return Ok(None);
@@ -83,11 +98,32 @@ impl Model {
         }
 
         let response = Event::Started { tag, saga: saga.id };
-        let record = Record::Begun { number, plan: plan.into(), fingerprint: 0, input: input.clone() };
+        let plan = plan.into();
+        let input = input.clone();
+        let record = match id {
+            Some(id) => Record::BegunAs { id: Arc::clone(id), number, plan, fingerprint: 0, input },
+            None => Record::Begun { number, plan, fingerprint: 0, input },
+        };
         saga.persist(record, &mut self.cx);
         self.begun = number;
         self.sagas.insert(number, saga);
         Ok(Some(Deferred { number, response }))
+    }
+
+    /// A repeated start writes nothing, and is confirmed once the first one is durable.
+    fn repeat_start(&mut self, tag: Tag, number: u64) {
+        let response = Event::Started { tag, saga: SagaId { node: self.cx.config.id, number } };
+        if self.sagas.get(&number).is_some_and(|saga| saga.phase == Phase::Starting) {
+            self.cx.mark(marks::REPEATED_BEFORE_SYNC);
+            self.unsynced.push_back(Unsynced {
+                ticket: self.last_ticket,
+                number: None,
+                is_failure: false,
+                response: Some(response),
+            });
+        } else {
+            self.cx.due.push(Due::Event(response));
+        }
     }
 
     pub(super) fn call(&self, key: Key) -> Option<&Call> {
@@ -125,6 +161,9 @@ impl Model {
         if let Some(name) = name {
             if name != self.sagas[&key.saga.number].steps[step].name {
                 return self.reject(marks::OTHER_CALL, Refusal::OtherCall);
+            }
+            if key.undo {
+                return self.reject(marks::COMPLETED_COMPENSATION, Refusal::OtherCall);
             }
             if matches!(report, Report::Done(result) if !result.starts_with(&[format.tag()])) {
                 return self.reject(marks::OTHER_FORMAT, Refusal::InvalidResult);

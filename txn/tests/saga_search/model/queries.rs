@@ -25,6 +25,7 @@ impl Model {
         assert_eq!(node.stuck().collect::<Vec<_>>(), stuck);
 
         self.check_deadline(node);
+        self.check_outcomes(node);
     }
 
     /// The deadline may be early while sagas are open.
@@ -51,9 +52,11 @@ impl OpenSaga {
                 && listed.index == self.steps[*step].index
                 && listed.attempts == call.attempts
                 && listed.is_stuck == call.is_stuck
+                && listed.last_error.as_ref() == self.last_errors.get(step)
         });
 
         status.saga == self.id
+            && status.id == self.caller_id
             && status.plan == self.plan
             && status.input == self.input
             && status.stage == self.stage

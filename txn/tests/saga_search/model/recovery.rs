@@ -4,29 +4,41 @@ use std::collections::VecDeque;
 
 use quorate_txn::saga::{
     End, StoredSaga,
-    executor::{Config, Image, Ticket, Time},
+    executor::{Config, Image, Ticket},
 };
 
 use super::{
-    super::{design::Design, marks::Marks},
+    super::{
+        design::Design,
+        marks::{self, Marks},
+        world::Boot,
+    },
     Context, Model,
     call::{Call, State},
     saga::{OpenSaga, Phase, Reason},
 };
 
 impl Model {
-    pub(in super::super) fn recover(config: Config, designs: Vec<Design>, image: &Image, now: Time) -> Self {
-        let cx = Context { config, now, inputs: 0, due: Vec::new(), marks: Marks::new() };
+    pub(in super::super) fn recover(
+        config: Config,
+        designs: Vec<Design>,
+        image: &Image,
+        boot: &Boot,
+    ) -> Self {
+        let mut cx = Context { config, now: boot.now, inputs: 0, due: Vec::new(), marks: Marks::new() };
         let sagas = image
             .sagas
             .iter()
-            .map(|(number, kept)| (*number, OpenSaga::recover(*number, kept, &designs, &cx)));
+            .map(|(number, kept)| (*number, OpenSaga::recover(*number, kept, &designs, &mut cx)));
         let sagas = sagas.collect();
         Self {
             designs,
             begun: image.begun,
             is_id_recorded: image.node.is_some(),
             sagas,
+            boot: boot.clone(),
+            remembered: boot.remembered.clone(),
+            forgotten: Vec::new(),
             unsynced: VecDeque::new(),
             last_ticket: Ticket(0),
             cx,
@@ -35,18 +47,27 @@ impl Model {
 }
 
 impl OpenSaga {
-    fn recover(number: u64, kept: &StoredSaga, designs: &[Design], cx: &Context) -> Self {
+    fn recover(number: u64, kept: &StoredSaga, designs: &[Design], cx: &mut Context) -> Self {
         let design = designs.iter().find(|design| design.name == kept.plan).expect("the plan is known");
-        let mut saga = Self::new(number, design, &kept.input).expect("the input is valid");
+        let mut saga = Self::new(number, kept.id.clone(), design, &kept.input).expect("the input is valid");
         saga.ends[..kept.steps.len()].clone_from_slice(&kept.steps);
 
         if saga.ends.iter().all(|end| matches!(end, End::Open | End::Done(_))) {
+            if kept.failure.is_some() {
+                cx.mark(marks::REASON_WITHOUT_FAILURE);
+            }
             saga.restore_actions(cx);
             return saga;
         }
 
-        let failed = saga.ends.iter().position(|end| *end == End::Failed);
-        saga.reason = Some(failed.map_or(Reason::Unrecorded, Reason::Step));
+        if kept.id.is_some() {
+            cx.mark(marks::REASON_RECOVERED);
+            saga.reason = Some(saga.reason_of(kept.failure.as_ref().expect("the reason is recorded")));
+        } else {
+            let failed = saga.ends.iter().position(|end| *end == End::Failed);
+            saga.reason = Some(failed.map_or(Reason::Unrecorded, |step| Reason::Step(step, String::new())));
+        }
+
         saga.stage = saga.steps[kept.steps.len() - 1].stage;
         saga.phase = Phase::Stopping;
         if saga.open_steps().is_empty() {

@@ -1,6 +1,6 @@
 //! One saga of the model, and its way through the stages.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, sync::Arc};
 
 use quorate_txn::saga::{
     End,
@@ -21,6 +21,7 @@ use super::{
 #[derive(Debug)]
 pub(super) struct OpenSaga {
     pub(super) id: SagaId,
+    pub(super) caller_id: Option<Arc<str>>,
     pub(super) plan: &'static str,
     pub(super) is_script: bool,
     pub(super) format: Format,
@@ -30,6 +31,8 @@ pub(super) struct OpenSaga {
     pub(super) ends: Vec<End>,
     /// The open calls, by step.
     pub(super) calls: BTreeMap<usize, Call>,
+    /// Why each of them was last retried.
+    pub(super) last_errors: BTreeMap<usize, String>,
     pub(super) stage: usize,
     pub(super) phase: Phase,
     pub(super) reason: Option<Reason>,
@@ -52,19 +55,26 @@ pub(super) enum Phase {
 }
 
 /// Why the saga will be compensated.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Reason {
-    Step(usize),
+    /// The step, and the text of its last report.
+    Step(usize, String),
     Cancelled,
     Unrecorded,
 }
 
 impl OpenSaga {
     /// `None` if the input gives no valid plan.
-    pub(super) fn new(number: u64, design: &Design, input: &Bytes) -> Option<Self> {
+    pub(super) fn new(
+        number: u64,
+        caller_id: Option<Arc<str>>,
+        design: &Design,
+        input: &Bytes,
+    ) -> Option<Self> {
         let steps = design.steps(input)?;
         Some(Self {
             id: SagaId { node: NODE, number },
+            caller_id,
             plan: design.name,
             is_script: design.form == Form::Script,
             format: design.format,
@@ -72,6 +82,7 @@ impl OpenSaga {
             ends: vec![End::Open; steps.len()],
             steps,
             calls: BTreeMap::new(),
+            last_errors: BTreeMap::new(),
             stage: 0,
             phase: Phase::Starting,
             reason: None,
@@ -103,11 +114,22 @@ impl OpenSaga {
         self.persist(Record::Step { number: self.id.number, step, end }, cx);
     }
 
+    /// Only the first reason counts, and only a saga with the caller's id records it.
+    pub(super) fn fail(&mut self, reason: Reason, cx: &mut Context) {
+        if self.reason.is_some() {
+            return;
+        }
+
+        self.reason = Some(reason);
+        if self.caller_id.is_some() {
+            cx.due.push(Due::Reason(self.id.number));
+        }
+    }
+
     pub(super) fn end_step(&mut self, step: usize, end: End, cx: &mut Context) {
         self.calls.remove(&step);
-        if self.reason.is_none() && !matches!(end, End::Done(_)) {
-            self.reason = Some(Reason::Step(step));
-        }
+        self.last_errors.remove(&step);
+        assert!(self.reason.is_some() || matches!(end, End::Done(_)), "the model has no reason for {end:?}");
 
         self.ends[step] = end.clone();
         if self.recorded_unknown == Some(step) && end != End::Undone {
@@ -185,7 +207,7 @@ impl OpenSaga {
 
     /// Records at least one step without a result, so that a restart compensates the saga too.
     pub(super) fn cancel(&mut self, cx: &mut Context) {
-        self.reason = Some(Reason::Cancelled);
+        self.fail(Reason::Cancelled, cx);
         let Some(&first) = self.calls.keys().next() else {
             cx.mark(marks::CANCELLED_BETWEEN_STAGES);
             self.stage += 1;
@@ -212,19 +234,29 @@ impl OpenSaga {
             cx.mark(marks::MANY_ABANDONED);
         }
 
-        match (self.reason, outcome) {
-            (None, Ok(results)) => {
-                self.check_results(results, |_| true);
-                cx.mark(marks::COMPLETED);
+        let reason = outcome.as_ref().err().map(|failure| self.reason_of(failure));
+        assert_eq!(reason, self.reason, "the outcome of {}", self.id);
+        if let Ok(results) = outcome {
+            self.check_results(results, |_| true);
+        }
+
+        cx.mark(match reason {
+            None => marks::COMPLETED,
+            Some(Reason::Step(..)) => marks::FAILED,
+            Some(Reason::Cancelled) => marks::CANCELLED,
+            Some(Reason::Unrecorded) => marks::UNRECORDED,
+        });
+    }
+
+    pub(super) fn reason_of(&self, failure: &Failure) -> Reason {
+        match failure {
+            Failure::Step { step: name, index, reason, .. } => {
+                let position = self.steps.iter().position(|step| step.name == name && step.index == *index);
+                Reason::Step(position.expect("the saga has this step"), reason.clone())
             }
-            (Some(Reason::Step(failed)), Err(Failure::Step { step, index, .. })) => {
-                assert_eq!(*step, self.steps[failed].name, "the failure of {}", self.id);
-                assert_eq!(*index, self.steps[failed].index, "the failure of {}", self.id);
-                cx.mark(marks::FAILED);
-            }
-            (Some(Reason::Cancelled), Err(Failure::Cancelled)) => cx.mark(marks::CANCELLED),
-            (Some(Reason::Unrecorded), Err(Failure::Unrecorded)) => cx.mark(marks::UNRECORDED),
-            _ => panic!("{} ends with {outcome:?}, but its reason is {:?}", self.id, self.reason),
+            Failure::Cancelled => Reason::Cancelled,
+            Failure::Unrecorded => Reason::Unrecorded,
+            _ => panic!("the model lacks {failure:?}"),
         }
     }
 

@@ -2,7 +2,7 @@
 
 use std::{
     future,
-    sync::mpsc::{self, Receiver, Sender},
+    sync::mpsc::{self, Sender},
 };
 
 use quorate_txn::saga::{
@@ -17,11 +17,10 @@ use super::super::{
     marks::{self, Marks},
     services::Answer,
 };
+use super::{error_of, refusal_of};
 
 pub(super) struct TypedScript {
     script: Script<Context, Order>,
-    /// The keys that `Script::on_error` has got.
-    errors: Receiver<Key>,
 }
 
 /// What a function must answer, and where it reports its arguments.
@@ -51,26 +50,22 @@ enum Function {
 
 impl TypedScript {
     pub(super) fn new(design: &Design) -> Self {
-        let (sender, errors) = mpsc::channel();
-        let on_error = move |key, _| sender.send(key).expect("the receiver lives as long as the script");
-
-        let empty = match design.format {
+        let mut script = match design.format {
             Format::Postcard => Script::postcard(design.name),
             Format::Json => Script::json(design.name),
         };
-        let mut script = empty.on_error(on_error);
         for acts in &design.stages {
             script = script.stage(acts.iter().map(|spec| act(design, spec)));
         }
-        Self { script, errors }
+        Self { script }
     }
 
     pub(super) fn plan(&self) -> Plan {
         self.script.plan()
     }
 
-    pub(super) fn begin(&self, order: Order) -> Command {
-        self.script.begin(&order).expect("both formats can store an order")
+    pub(super) fn begin(&self, id: Option<&str>, order: Order) -> Command {
+        self.script.begin(id, &order).expect("both formats can store an order")
     }
 
     pub(super) fn complete(&self, key: Key, step: &'static str) -> Command {
@@ -86,8 +81,6 @@ impl TypedScript {
 
         let expected = arguments(design, run);
         assert_eq!(calls.try_recv().ok(), expected, "the arguments for {run:?}");
-        let error = (answer == Answer::Unknown).then_some(run.key);
-        assert_eq!(self.errors.try_recv().ok(), error, "the error of {run:?}");
 
         if design.format == Format::Json
             && expected.is_some()
@@ -112,9 +105,9 @@ impl TypedScript {
         let (sender, calls) = mpsc::channel();
         let command = self.script.execute_now(Context { answer: Answer::Done, calls: sender }, run);
 
-        assert_eq!(command, Command::Report { key: run.key, report: Report::Unknown });
+        let report = Report::Unknown("the call belongs to another script".into());
+        assert_eq!(command, Command::Report { key: run.key, report });
         assert_eq!(calls.try_recv().ok(), None, "a function runs for the call of another plan");
-        assert_eq!(self.errors.try_recv().ok(), Some(run.key));
     }
 
     pub(super) fn check_results(&self, design: &Design, input: &[u8], results: &Results) {
@@ -228,15 +221,15 @@ fn act_that_takes<T: Serialize + DeserializeOwned + 'static>(spec: &ActSpec) -> 
     let step = spec.name;
     let action = move |context: Context, job: Job<Order, T>| {
         context.record(Function::Action { step }, &job);
-        respond(context.answer, job.attempt, value_for(job.resource))
+        respond(context.answer, job.call_key, job.attempt, value_for(job.resource))
     };
     let undo = move |context: Context, job: Job<Order, Option<u64>>| {
         context.record(Function::Compensation { step }, &job);
-        respond(context.answer, job.attempt, ())
+        respond(context.answer, job.call_key, job.attempt, ())
     };
     let undo_with_takes = move |context: Context, job: Job<Order, T>, result: Option<u64>| {
         context.record(Function::CompensationWithTakes { step, result }, &job);
-        respond(context.answer, job.attempt, ())
+        respond(context.answer, job.call_key, job.attempt, ())
     };
 
     match spec.kind {
@@ -249,7 +242,7 @@ fn act_that_takes<T: Serialize + DeserializeOwned + 'static>(spec: &ActSpec) -> 
 
 impl Context {
     fn record<T: Serialize>(&self, function: Function, job: &Job<Order, T>) {
-        let Job { key, call_key, index, input, attempt, .. } = *job;
+        let Job { resource: key, call_key, index, input, attempt, .. } = *job;
         let arguments =
             Arguments { function, key, call_key, index, input, attempt, takes: encode(&job.takes) };
         self.calls.send(arguments).expect("the caller waits for the function");
@@ -257,12 +250,12 @@ impl Context {
 }
 
 /// An outcome is unknown after an error, or because the function is not ready.
-async fn respond<R>(answer: Answer, attempt: u32, value: R) -> Result<R, NotDone> {
+async fn respond<R>(answer: Answer, key: Key, attempt: u32, value: R) -> Result<R, NotDone> {
     match answer {
         Answer::Done => Ok(value),
-        Answer::Failed => Err(NotDone::Refused),
-        Answer::Pending => Err(NotDone::pending()),
+        Answer::Failed => Err(NotDone::Refused(refusal_of(key))),
+        Answer::Pending => Err(NotDone::Pending),
         Answer::Unknown if attempt % 2 == 0 => future::pending().await,
-        Answer::Unknown => Err("the connection was reset".into()),
+        Answer::Unknown => Err(error_of(key, attempt).into()),
     }
 }

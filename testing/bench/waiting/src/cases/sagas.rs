@@ -53,7 +53,9 @@ fn step_limit(meter: &mut Meter<'_>) {
 
 fn retries(meter: &mut Meter<'_>) {
     let mut net = start(&config(Step::undoable(SLOW)), |net, _, event| {
-        respond(net, &event, |key| Some(Command::Report { key, report: Report::Unknown }))
+        respond(net, &event, |key| {
+            Some(Command::Report { key, report: Report::Unknown("no response".into()) })
+        })
     });
     fill_and_probe(&mut net, meter);
 }
@@ -83,7 +85,7 @@ fn start(config: &Config, application: Application<Executor>) -> Net<Executor> {
 }
 
 const fn begin(plan: &'static str) -> Command {
-    Command::Start { plan, input: PAYLOAD }
+    Command::Start { id: None, plan, input: PAYLOAD }
 }
 
 const fn done(key: Key) -> Command {

@@ -33,7 +33,7 @@ pub(super) fn has_expired(view: &View<'_, Vms>, step: &Step<'_, Vms>) -> bool {
 
 /// Whether an action is abandoned although its service has refused it.
 pub(super) fn has_refused_after_wait(view: &View<'_, Vms>, step: &Step<'_, Vms>) -> bool {
-    let Some(Command::Report { key, report: Report::Failed }) = response(view, step) else { return false };
+    let Some(Command::Report { key, report: Report::Failed(_) }) = response(view, step) else { return false };
     abandons(step, *key)
 }
 
@@ -118,7 +118,7 @@ impl WaitsExpire {
             (Phase::Called(at), Command::Pending { .. }) if now < at + CALL_TIMEOUT_MIN => Phase::Waiting,
             (Phase::Waiting, Command::Pending { .. }) => Phase::Waiting,
             (Phase::Called(_) | Phase::Waiting, _) => return,
-            (_, Command::Pending { .. } | Command::Report { report: Report::Failed, .. }) => {
+            (_, Command::Pending { .. } | Command::Report { report: Report::Failed(_), .. }) => {
                 Phase::AfterWait(Attempt::Expired)
             }
             _ => Phase::AfterWait(Attempt::Reported),

@@ -32,12 +32,15 @@ fn executor() -> Lab<Executor> {
 
 fn sagas(lab: &mut Lab<Executor>, can_pay: bool) {
     let mut calls = 0;
-    let start = |_| Command::Start { plan: "trip", input: PAYLOAD.into() };
+    let start = |_| Command::Start { id: None, plan: "trip", input: PAYLOAD.into() };
     drive(lab, NODES[0], 1, start, |lab, source, event| {
         if let Event::Run(run) = &event {
             calls += 1;
-            let report =
-                if can_pay || run.step != "pay" { Report::Done(Bytes::new()) } else { Report::Failed };
+            let report = if can_pay || run.step != "pay" {
+                Report::Done(Bytes::new())
+            } else {
+                Report::Failed("refused".into())
+            };
             lab.submit(source, Command::Report { key: run.key, report });
         }
         matches!(event, Event::Ended { outcome, .. } if outcome.is_ok() == can_pay)
