@@ -65,7 +65,7 @@ pub(crate) fn write_batches<R, W: Wal<R>>(
             progress.ticket = ticket;
         }
 
-        // Some nodes write only records without a ticket, such as a read-only participant of two-phase commit.
+        // Some nodes write only records without a ticket, such as a participant of two-phase commit that votes no.
         progress.is_wal_long = has_grown && wal.is_long();
         if last_ticket.is_some() || progress.is_wal_long {
             synced.send_replace(progress);

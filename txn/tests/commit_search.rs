@@ -4,7 +4,7 @@
 //! records. Participants forget as early as they may. All vote timeouts of a node expire together.
 //!
 //! The search does not check progress. It omits several coordinators, two complete two-phase transactions,
-//! checkpoints, `open_max`, `GiveUpOn`, and the read-only votes of a replaced process.
+//! checkpoints, `open_max` and `GiveUpOn`. Only its smallest scope has read-only votes of a replaced process.
 
 mod process;
 mod search;
@@ -48,6 +48,7 @@ const REPLACED: Scope = Scope { votes: &[Vote::Yes, Vote::No], replaces: true, .
 #[test]
 pub(crate) fn small_scopes_are_safe() {
     search::assert_safe(ANY_VOTE);
+    search::assert_safe(Scope { replaces: true, ..ANY_VOTE });
     search::assert_safe(Scope { transactions: &[&[B, DOWN], &[DOWN]], ..UNCOOPERATIVE });
     assert_safe_at_depth(Scope { transactions: &[&[B], &[B]], replaces: true, ..ONLY_YES });
     assert_safe_at_depth(Scope { transactions: &[&[A, B]], ..ANY_VOTE });

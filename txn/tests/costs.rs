@@ -83,12 +83,15 @@ fn transactions_have_the_textbook_costs() {
         forced[0] = 0;
         forced[n] = 0;
         assert_eq!(run(&votes), (Cost { messages: 3 * n - 1, forced }, Outcome::Abort));
-        let read_only = Cost { messages: 2 * n, forced: vec![0; n + 1] };
+        // Unlike in textbooks, a read-only vote is forced.
+        let mut forced = vec![1; n + 1];
+        forced[0] = 0;
+        let read_only = Cost { messages: 2 * n, forced };
         assert_eq!(run(&vec![ReadOnly; n]), (read_only, Outcome::Commit));
     }
     // A single participant decides alone, and no other node records that.
     assert_eq!(run(&[Yes]), (Cost { messages: 2, forced: vec![0, 1] }, Outcome::Commit));
     assert_eq!(run(&[No]), (Cost { messages: 2, forced: vec![0, 1] }, Outcome::Abort));
-    let mixed = Cost { messages: 4 + 2, forced: vec![1, 2, 0] };
+    let mixed = Cost { messages: 4 + 2, forced: vec![1, 2, 1] };
     assert_eq!(run(&[Yes, ReadOnly]), (mixed, Outcome::Commit));
 }

@@ -246,12 +246,44 @@ pub(crate) fn a_withdrawn_read_only_vote_is_not_reported_as_an_abort() {
     vote(&mut lab, request.txn, Vote::ReadOnly);
     lab.lose(|_, _, message| matches!(message.body, Body::Prepare { .. }));
     lab.run(Duration::from_secs(10));
-    let reported = events(&mut lab);
+    assert!(is_decided(&events(&mut lab), Outcome::Commit));
+}
 
-    // After a power loss, a copy of the request is new to the participant, which can then commit it.
-    restart(&mut lab, DECIDES);
-    ask(&mut lab, &request);
-    let finish = Event::Finish { txn: request.txn, outcome: Outcome::Commit };
-    assert!(vote(&mut lab, request.txn, Vote::Yes).contains(&finish));
-    assert!(is_decided(&reported, Outcome::Commit), "the coordinator has reported {reported:?}");
+/// An update that matches no row votes read-only. If it ran again, it could match, and write what the transaction did not.
+#[test]
+pub(crate) fn a_participant_that_has_voted_read_only_is_not_asked_again() {
+    for is_one_phase in [false, true] {
+        let mut lab = lab(65_536);
+        let mut shares = vec![(DECIDES, "x".into())];
+        if !is_one_phase {
+            shares.push((ASKS, "y".into()));
+        }
+
+        lab.lose(|_, _, message| matches!(message.body, Body::Prepare { .. }));
+        lab.submit(ASKS, Command::Begin { shares });
+        lab.run(Duration::from_millis(10));
+        lab.lose(|_, _, _| false);
+        let (_, _, request) = lab.lost().remove(0);
+        if !is_one_phase {
+            lab.submit(ASKS, Command::Vote { txn: request.txn, vote: Vote::Yes });
+        }
+
+        ask(&mut lab, &request);
+        assert!(is_decided(&vote(&mut lab, request.txn, Vote::ReadOnly), Outcome::Commit));
+
+        restart(&mut lab, DECIDES);
+        assert_eq!(ask(&mut lab, &request), []);
+    }
+}
+
+#[test]
+pub(crate) fn no_node_learns_of_a_read_only_vote_that_a_crash_could_undo() {
+    let mut lab = lab(65_536);
+    let request = delivered_request(&mut lab);
+    lab.delay_disk(DECIDES, Duration::MAX);
+
+    let mut received = vote(&mut lab, request.txn, Vote::ReadOnly);
+    lab.run(Duration::from_secs(10)); // the coordinator withdraws it
+    received.extend(ask(&mut lab, &request));
+    assert!(!received.iter().any(|event| matches!(event, Event::Decided { .. })));
 }

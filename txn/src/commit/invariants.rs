@@ -107,7 +107,7 @@ impl Commit {
 
         let mut announcements = 0;
         for (_, action) in &self.after_sync {
-            let AfterSync::Announce(txn) = action else { continue };
+            let (AfterSync::Announce(txn) | AfterSync::ReadOnlyVote(txn)) = action else { continue };
             assert!(self.unsynced_ends.contains_key(txn), "the unsynced end of {txn} was dropped");
             announcements += 1;
         }

@@ -67,7 +67,7 @@ impl Commit {
     }
 
     /// The outcome as far as this participant has learned it from the coordinator. Its own vote of no does
-    /// not prove an abort: before a crash it may have voted read-only, and lost that record.
+    /// not prove an abort: it is not synced, and a read-only vote has the same record.
     fn known_outcome(&self, txn: Txn) -> Option<Outcome> {
         match self.branches.get(&txn) {
             Some(Branch::Finishing(outcome)) => Some(*outcome),

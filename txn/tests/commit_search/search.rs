@@ -212,15 +212,16 @@ fn find_violation(process: &Process, other: &Process) -> Option<&'static str> {
             return Some("a commit is reported as an abort");
         }
 
-        // After a read-only vote, a participant's outcome may differ, as the guide says.
         let is_committed = facts.has_committed || facts.decided == Some(Outcome::Commit);
-        if !is_committed || others.has_read || other.caller.is_replaced {
+        if !is_committed || other.caller.is_replaced {
             continue;
         }
         if others.has_rolled_back {
             return Some("a participant has rolled back a commit");
         }
-        let has_voted = others.has_committed || other.disk.held.contains_key(txn);
+        let is_forgotten = other.disk.forgotten.get(&txn.node).is_some_and(|below| txn.number < *below);
+        let has_read = others.has_read && (is_forgotten || other.disk.ended.contains_key(txn));
+        let has_voted = has_read || others.has_committed || other.disk.held.contains_key(txn);
         if facts.participants.contains(&other.id) && !has_voted {
             return Some("a participant of a commit has no durable vote");
         }

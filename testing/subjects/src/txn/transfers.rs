@@ -150,10 +150,11 @@ impl Subject for Transfers {
         let Some(node) = view.node(step.node).and_then(|node| node.machine()) else { return };
         for effect in step.effects {
             match effect {
-                Effect::Persist {
-                    ticket: Some(_),
-                    record: Record::Finished { outcome: Outcome::Abort, .. },
-                } => marks.hit(ABORTED_UNILATERALLY),
+                Effect::Send { message: Message { body: Body::Finish(Outcome::Abort), txn, .. }, to }
+                    if *to == txn.node =>
+                {
+                    marks.hit(ABORTED_UNILATERALLY);
+                }
                 Effect::Persist { record: Record::Forgotten { .. }, .. } => {
                     marks.hit(FORGOTTEN);
                     if holds_what_is_forgotten(node) {
@@ -432,8 +433,7 @@ impl DurableMessages {
             // A request reveals only its number.
             Body::Prepare { .. } | Body::Withdraw | Body::Ask => true,
             Body::Voted(Vote::Yes) => is_prepared,
-            // A crash does undo this vote, but its branch has nothing to commit or to roll back.
-            Body::Voted(Vote::ReadOnly) => true,
+            Body::Voted(Vote::ReadOnly) => end == Some(Outcome::Abort) || is_forgotten,
             Body::Voted(Vote::No) | Body::Finish(Outcome::Abort) if decides_alone => {
                 end == Some(Outcome::Abort) || (is_forgotten && !is_applied)
             }

@@ -17,7 +17,7 @@ pub struct Account {
     pub(super) balance: i64,
     /// The prepared changes.
     pub(super) held: BTreeMap<Txn, i64>,
-    /// The transactions in which it has voted read-only since the latest start.
+    /// The transactions in which it has voted read-only.
     read: BTreeSet<Txn>,
     /// The outcomes that were applied.
     pub(super) applied: BTreeMap<Txn, Outcome>,
@@ -38,7 +38,6 @@ impl App<Commit> for Account {
         match event {
             Event::Recovered { promised } => {
                 self.held.retain(|txn, _| promised.iter().any(|(known, _)| known == txn));
-                self.read.clear();
             }
             Event::Prepare { txn, share } => {
                 let amount = amount(share);
