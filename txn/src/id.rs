@@ -10,8 +10,11 @@ use thiserror::Error;
 pub struct ParseIdError(&'static str);
 
 impl ParseIdError {
+    #[cfg(feature = "saga")]
     pub(crate) const SAGA: Self = Self("saga id: expected a node and a number, such as n1-7");
+    #[cfg(feature = "saga")]
     pub(crate) const KEY: Self = Self("key: expected a saga id and a step, such as n1-7-0 or n1-7-0-undo");
+    #[cfg(feature = "commit")]
     pub(crate) const TXN: Self = Self("transaction id: expected a node and a number, such as n1-7");
 }
 

@@ -73,9 +73,9 @@ fn former_participants_do_not_accumulate() {
     const PARTICIPANTS: usize = 10_000;
     let mut config = commit::Config::new(FIRST.node);
     config.vote_timeout = config.resend_after * 3 / 2;
-    let builder = commit::Builder::new(config.clone()).cooperative_termination(false);
+    config.cooperative_termination = false;
     let mut lab = Lab::<Commit>::new();
-    lab.start_with(config.id, |image, seed, now| builder.start(image, seed, now)).expect("an empty disk");
+    lab.start(config.id, config.clone()).expect("an empty disk");
     lab.submit(config.id, commit::Command::CreateWal);
 
     let shares = (2..).take(PARTICIPANTS).map(|id| (NodeId(id), "".into())).collect();

@@ -11,7 +11,7 @@ use std::{
 
 use quorate_machine::{Durable, Effect, Input, Lab, Machine, NodeId, Outbox, Rng, Seed, Tag, Time};
 use quorate_sim::depth;
-use quorate_txn::commit::{Builder, Command, Commit, Config, Event, Outcome, Txn, Vote};
+use quorate_txn::commit::{Command, Commit, Config, Event, Outcome, Txn, Vote};
 
 use super::cluster::{checkpoint, forgetful};
 use crate::cluster::new_disk;
@@ -56,12 +56,15 @@ impl Cluster {
 
     fn start(&mut self, id: NodeId) {
         let forget_at_once = self.rng.below(2) == 0;
-        let config =
-            Config { vote_timeout: VOTE_TIMEOUT, open_max: OPEN_MAX, forget_at_once, ..Config::new(id) };
-        let builder = Builder::new(config).cooperative_termination(self.rng.below(2) == 0);
-        self.lab
-            .start_with(id, |image, seed, now| builder.start(image, seed, now))
-            .expect("the WAL can be read");
+        let cooperative_termination = self.rng.below(2) == 0;
+        let config = Config {
+            vote_timeout: VOTE_TIMEOUT,
+            open_max: OPEN_MAX,
+            forget_at_once,
+            cooperative_termination,
+            ..Config::new(id)
+        };
+        self.lab.start(id, config).expect("the WAL can be read");
         self.lab.delay_disk(id, Duration::from_millis(self.rng.below(50)));
     }
 

@@ -4,7 +4,7 @@
 use core::{iter, time::Duration};
 
 use quorate_machine::{Lab, NodeId};
-use quorate_txn::commit::{Body, Builder, Command, Commit, Config, Event, Message, Outcome, Txn, Vote};
+use quorate_txn::commit::{Body, Command, Commit, Config, Event, Message, Outcome, Txn, Vote};
 
 use super::cluster::{checkpoint, forgetful, lab_of};
 
@@ -87,9 +87,8 @@ fn restart(lab: &mut Lab<Commit>, id: NodeId) -> Vec<Event> {
 fn restart_coordinator_without_cooperation(lab: &mut Lab<Commit>, sync_takes: Duration) {
     lab.crash(ASKS);
     lab.delay_disk(ASKS, sync_takes);
-    let builder = Builder::new(Config::new(ASKS)).cooperative_termination(false);
-    lab.start_with(ASKS, |image, seed, now| builder.start(image, seed, now))
-        .expect("the journal can be read");
+    let config = Config { cooperative_termination: false, ..Config::new(ASKS) };
+    lab.start(ASKS, config).expect("the journal can be read");
 }
 
 /// Replaces the participant's journal by a checkpoint, and starts it from that.

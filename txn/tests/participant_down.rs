@@ -3,7 +3,7 @@
 use core::time::Duration;
 
 use quorate_machine::{Lab, NodeId};
-use quorate_txn::commit::{Body, Builder, Commit, Config, Event, Message, Outcome, Txn};
+use quorate_txn::commit::{Body, Commit, Config, Event, Message, Outcome, Txn};
 
 use super::cluster::{begin_with, checkpoint, comply, forgetful, lab_of};
 use crate::cluster::{WAL, new_disk, start_new};
@@ -44,9 +44,8 @@ fn assert_remembers_few(lab: &Lab<Commit>, id: NodeId, first: &[NodeId]) {
 }
 
 fn start_coordinator(lab: &mut Lab<Commit>, is_cooperative: bool) {
-    let builder = Builder::new(Config::new(COORDINATOR)).cooperative_termination(is_cooperative);
-    lab.start_with(COORDINATOR, |image, seed, now| builder.start(image, seed, now))
-        .expect("the journal can be read");
+    let config = Config { cooperative_termination: is_cooperative, ..Config::new(COORDINATOR) };
+    lab.start(COORDINATOR, config).expect("the journal can be read");
 }
 
 /// `DOWN` votes yes and misses the outcome. Then 200 transactions run without it, across a restart of the

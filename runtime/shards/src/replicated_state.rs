@@ -12,7 +12,7 @@ use std::{borrow::Cow, collections::BTreeMap};
 use bytes::Bytes;
 use quorate_machine::{Durable as _, NodeId};
 use quorate_replica::Unreadable;
-use quorate_txn::commit::{self, Commit, Held, Outcome as Decision, Txn};
+use quorate_txn::commit::{self, Branch, Commit, Outcome as Decision, Txn};
 use serde::{Deserialize, Serialize};
 
 pub(crate) use self::split::{Fetch, Piece};
@@ -292,7 +292,8 @@ impl ReplicatedState {
 
     pub(crate) fn snapshot(&mut self) -> Result<Bytes, Unreadable> {
         let commit::Image { starts, committed, held, ended, forgotten, .. } = self.commits.clone();
-        let held = held.into_iter().map(|(txn, Held { share, others })| (txn, StoredHeld { share, others }));
+        let held =
+            held.into_iter().map(|(txn, Branch { share, others })| (txn, StoredHeld { share, others }));
         Ok(encode(&Snapshot {
             state: self.state.snapshot()?,
             sessions: Cow::Borrowed(&self.sessions),
@@ -310,7 +311,8 @@ impl ReplicatedState {
     pub(crate) fn restore(&mut self, snapshot: &[u8]) -> Result<(), Unreadable> {
         let Snapshot { state, sessions, locks, range, target, starts, committed, held, ended, forgotten } =
             decode(snapshot)?;
-        let held = held.into_iter().map(|(txn, StoredHeld { share, others })| (txn, Held { share, others }));
+        let held =
+            held.into_iter().map(|(txn, StoredHeld { share, others })| (txn, Branch { share, others }));
 
         self.sessions = sessions.into_owned();
         self.locks = locks.into_owned();

@@ -3,10 +3,10 @@
 use core::time::Duration;
 use std::collections::VecDeque;
 
-use quorate_machine::{Effect, EffectOf, Input, Machine as _, NodeId, OutboxOf, Seed, Tag, Time};
-use quorate_txn::commit::{
-    Body, Builder, Command, Commit, Config, Event, Image, Message, Refusal, Txn, Vote,
+use quorate_machine::{
+    Durable as _, Effect, EffectOf, Input, Machine as _, NodeId, OutboxOf, Seed, Tag, Time,
 };
+use quorate_txn::commit::{Body, Command, Commit, Config, Event, Image, Message, Refusal, Txn, Vote};
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -41,7 +41,6 @@ pub enum Action {
 
 struct Caller {
     config: Config,
-    is_cooperative: bool,
     has_recovered: bool,
     /// The responses to events that were not submitted yet.
     owed: VecDeque<Command>,
@@ -57,16 +56,11 @@ impl Member for Caller {
             vote_timeout: Duration::from_millis(choice.pick(2, [1_000, 100])),
             share_bytes_max: SHARE_BYTES_MAX,
             open_max: choice.pick(3, [16, 2]),
+            cooperative_termination: choice.pick(4, [true, false]),
             forget_at_once: choice.pick(5, [false, true]),
             ..Config::new(id)
         };
-        Self {
-            config,
-            is_cooperative: choice.pick(4, [true, false]),
-            has_recovered: false,
-            owed: VecDeque::new(),
-            txns: Vec::new(),
-        }
+        Self { config, has_recovered: false, owed: VecDeque::new(), txns: Vec::new() }
     }
 
     fn submit(&mut self, node: &mut Commit, now: Time, tag: Tag, action: Action, out: &mut OutboxOf<Commit>) {
@@ -94,8 +88,7 @@ impl Protocol for Caller {
         self.has_recovered = false;
         self.owed.clear();
 
-        let builder = Builder::new(self.config.clone()).cooperative_termination(self.is_cooperative);
-        builder.start(image, seed, now).expect("an image of its own records")
+        Commit::recover(self.config.clone(), image, seed, now).expect("an image of its own records")
     }
 
     fn tag_of(event: &Event) -> Option<Tag> {

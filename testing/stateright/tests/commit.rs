@@ -6,11 +6,11 @@ use std::{
     time::Duration,
 };
 
-use quorate_machine::{NodeId, Seed, Tag, Time};
+use quorate_machine::{Durable as _, NodeId, Seed, Tag, Time};
 use quorate_stateright::{App, Cluster, Kind, World};
 use quorate_txn::{
     Bytes,
-    commit::{Builder, Command, Commit, Config, Event, Image, Outcome, Txn, Vote, Wal, WalId},
+    commit::{Command, Commit, Config, Event, Image, Outcome, Txn, Vote, Wal, WalId},
 };
 use stateright::Property;
 
@@ -146,17 +146,16 @@ impl App for Databases {
             vote_timeout: Duration::from_millis(500),
             open_max,
             forget_at_once: true,
+            cooperative_termination: is_cooperative,
             ..Config::new(id)
         };
-        let builder = Builder::new(config).cooperative_termination(is_cooperative);
 
         // The operator has created the WAL, or an earlier release has.
-        let seed = Seed::from_parts(0, 0);
         if self.is_varied && id.0 % 2 == 1 {
-            return builder.without_wal_id().start(image, seed, Time::ZERO).unwrap();
+            return Commit::recover_without_wal_id(config, image, Time::ZERO).unwrap();
         }
         let image = Image { own: Some(Wal { node: id, id: WalId(1 + id.0) }), ..image };
-        builder.start(image, seed, Time::ZERO).unwrap()
+        Commit::recover(config, image, Seed::from_parts(0, 0), Time::ZERO).unwrap()
     }
 
     fn commands(&self, id: NodeId, kind: Kind) -> Vec<Command> {

@@ -11,7 +11,7 @@ use quorate_machine::{Input, InputOf, OutboxOf, Ticket, Time};
 use super::{
     coordinator::{BEGUN_MAX, Stage},
     node::{AfterSync, Commit},
-    participant::Branch,
+    participant::BranchState,
     record::is_cooperative,
     watermarks::Watermarks,
 };
@@ -94,11 +94,11 @@ impl Commit {
         for (&txn, branch) in &self.branches {
             let is_held = self.image.held.contains_key(&txn);
             let can_go_on = match branch {
-                Branch::Preparing { .. } => !is_held && !self.image.is_over(txn),
-                Branch::Voting => is_held && self.is_queued(AfterSync::Vote(txn)),
-                Branch::InDoubt => is_held && self.wakes_within_backoff(),
-                Branch::Aborting => !is_held && self.unsynced_ends.contains_key(&txn),
-                Branch::Finishing(_) => true,
+                BranchState::Preparing { .. } => !is_held && !self.image.is_over(txn),
+                BranchState::Voting => is_held && self.is_queued(AfterSync::Vote(txn)),
+                BranchState::InDoubt => is_held && self.wakes_within_backoff(),
+                BranchState::Aborting => !is_held && self.unsynced_ends.contains_key(&txn),
+                BranchState::Finishing(_) => true,
             };
             assert!(can_go_on, "the branch of {txn} is stuck, or contradicts its records");
             held += usize::from(is_held);

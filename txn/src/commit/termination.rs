@@ -6,7 +6,7 @@ use quorate_machine::{NodeId, OutboxOf, Time};
 use super::{
     message::{Body, Outcome, Txn},
     node::Commit,
-    participant::Branch,
+    participant::BranchState,
     timer::Timer,
     wal::WalId,
 };
@@ -20,7 +20,7 @@ impl Commit {
     /// Inquires about an overdue outcome. If the coordinator does not respond, another participant may know
     /// it.
     pub(super) fn on_inquiry_due(&mut self, now: Time, txn: Txn, retries: u32, out: &mut OutboxOf<Self>) {
-        if !self.branches.get(&txn).is_some_and(Branch::is_in_doubt) {
+        if !self.branches.get(&txn).is_some_and(BranchState::is_in_doubt) {
             return;
         }
 
@@ -70,7 +70,7 @@ impl Commit {
     /// not prove an abort: it is not synced, and a read-only vote has the same record.
     fn known_outcome(&self, txn: Txn) -> Option<Outcome> {
         match self.branches.get(&txn) {
-            Some(Branch::Finishing(outcome)) => Some(*outcome),
+            Some(BranchState::Finishing(outcome)) => Some(*outcome),
             Some(_) => None,
             // A commit is forgotten only after all have acknowledged it, so a participant that is still in
             // doubt has missed an abort.

@@ -40,9 +40,9 @@ pub enum Message {
     /// The vote.
     Voted(bool),
     /// Phase 2, the pre-commit: all have voted yes.
-    #[doc(alias = "PreCommit")]
-    Agreed,
-    /// The acknowledgement of [`Message::Agreed`].
+    #[cfg_attr(feature = "serde", serde(rename = "Agreed"))]
+    PreCommit,
+    /// The acknowledgement of [`Message::PreCommit`].
     Noted,
     /// Phase 3, or the end of phase 1: the outcome.
     Finish(Outcome),

@@ -289,18 +289,18 @@ impl Site {
                     self.count_votes(now, out);
                 }
             }
-            Message::Agreed if self.state == State::Waiting => {
+            Message::PreCommit if self.state == State::Waiting => {
                 self.log_state(State::Prepared, alloc::vec![(from, Message::Noted)], out);
                 self.due = Some(now + self.takeover_timeout());
             }
-            Message::Agreed if self.state == State::Prepared => out.send(from, Message::Noted),
+            Message::PreCommit if self.state == State::Prepared => out.send(from, Message::Noted),
             Message::Noted => self.on_ack(from, out),
             Message::Finish(outcome) if self.state.outcome().is_none() => {
                 self.finish(outcome, Vec::new(), out);
             }
             Message::Ask { takes_over } => self.on_state_request(now, from, takes_over, out),
             Message::Knows(state) => self.on_state(from, state, out),
-            Message::Prepare(_) | Message::Voted(false) | Message::Agreed | Message::Finish(_) => {}
+            Message::Prepare(_) | Message::Voted(false) | Message::PreCommit | Message::Finish(_) => {}
         }
     }
 
@@ -345,7 +345,7 @@ impl Site {
     /// Phase 2: no node commits before all survivors have pre-committed.
     fn pre_commit(&mut self, now: Time, out: &mut OutboxOf<Self>) {
         self.role = Role::PreCommitting { acks: Vec::new() };
-        let messages = self.others().map(|other| (other, Message::Agreed)).collect();
+        let messages = self.others().map(|other| (other, Message::PreCommit)).collect();
         if self.state == State::Waiting {
             self.log_state(State::Prepared, messages, out);
         } else {

@@ -5,9 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{DefaultHasher, Hash, Hasher};
 
 use quorate_machine::{Durable, Effect, Input, InputOf, Machine, NodeId, OutboxOf, Seed, Tag, Ticket, Time};
-use quorate_txn::commit::{
-    Body, Builder, Command, Commit, Config, Event, Image, Message, Outcome, Record, Txn, Vote,
-};
+use quorate_txn::commit::{Body, Command, Commit, Config, Event, Image, Message, Outcome, Record, Txn, Vote};
 
 use super::{A, Scope};
 
@@ -76,11 +74,11 @@ impl Process {
             vote_timeout: VOTE_TIMEOUT,
             resend_after: BACKOFF_MAX / 32,
             forget_at_once: true,
+            cooperative_termination: scope.is_cooperative,
             ..Config::new(id)
         };
-        let builder = Builder::new(config).cooperative_termination(scope.is_cooperative);
-        let machine =
-            builder.start(disk.clone(), Seed::from_parts(0, 0), Time::ZERO).expect("a valid configuration");
+        let machine = Commit::recover(config, disk.clone(), Seed::from_parts(0, 0), Time::ZERO)
+            .expect("a valid configuration");
 
         let out = OutboxOf::<Commit>::new();
         Self { scope, id, machine, out, now: Time::ZERO, disk, unsynced: Vec::new(), caller }

@@ -8,7 +8,7 @@ use std::{
 };
 
 use quorate_machine::{
-    Effect, EffectOf, Input, InputOf, Machine as _, NodeId, Outbox, OutboxOf, Seed, Tag, Ticket, Time,
+    Effect, EffectOf, Input, InputOf, Machine as _, NodeId, Outbox, OutboxOf, Tag, Ticket, Time,
 };
 use quorate_replica::Unreadable;
 use quorate_txn::commit::{self, Command, Commit, Outcome, Txn, Vote, WalId};
@@ -249,17 +249,17 @@ impl Group {
                 resend_after: self.view.config.settings.heartbeat,
                 share_bytes_max: 2 * BYTES_MAX,
                 forget_at_once: true,
+                // Otherwise a shard that is down would make the others remember all later transactions.
+                cooperative_termination: false,
                 ..commit::Config::new(participant_id(self.id))
             };
 
-            // With cooperative termination, a shard that is down would make the others remember all later
-            // transactions. A shard has only one log, which is never lost or started again, so it needs neither a WAL id
-            // nor a seed for one.
-            let commit = commit::Builder::new(config)
-                .cooperative_termination(false)
-                .without_wal_id()
-                .start(self.replicated.commits.clone(), Seed::from_parts(0, 0), self.clock.now())
-                .map_err(|why| Unreadable::because(format!("two-phase commit cannot be recovered: {why}")))?;
+            // A shard has only one log, which is never lost or started again, so it needs no WAL id.
+            let commit =
+                Commit::recover_without_wal_id(config, self.replicated.commits.clone(), self.clock.now())
+                    .map_err(|why| {
+                        Unreadable::because(format!("two-phase commit cannot be recovered: {why}"))
+                    })?;
 
             *transactions = Some(Box::new(Transactions {
                 commit,

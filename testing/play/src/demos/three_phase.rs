@@ -67,7 +67,7 @@ impl Demo for ThreePhaseDemo {
             Message::Prepare(_) => (MessageKind::Request, "Vote request.".to_owned()),
             Message::Voted(true) => (MessageKind::Accept, "Vote: yes.".to_owned()),
             Message::Voted(false) => (MessageKind::Reject, "Vote: no.".to_owned()),
-            Message::Agreed => (MessageKind::Accept, "Pre-commit: all voted yes.".to_owned()),
+            Message::PreCommit => (MessageKind::Accept, "Pre-commit: all voted yes.".to_owned()),
             Message::Noted => (MessageKind::Accept, "Pre-commit acknowledged.".to_owned()),
             Message::Finish(outcome) => return decision(*outcome),
             Message::Ask { .. } => (MessageKind::Request, "Termination protocol: state request.".to_owned()),

@@ -372,7 +372,7 @@ impl Scripted for Sites {
         match below(g, 8) {
             0 | 1 => three_phase::Message::Prepare(Bytes::new()),
             2 => three_phase::Message::Voted(bool::arbitrary(g)),
-            3 => three_phase::Message::Agreed,
+            3 => three_phase::Message::PreCommit,
             4 => three_phase::Message::Noted,
             5 => three_phase::Message::Finish(random_outcome(g)),
             6 => three_phase::Message::Ask { takes_over: bool::arbitrary(g) },

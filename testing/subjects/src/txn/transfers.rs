@@ -8,14 +8,14 @@ use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
-use quorate_machine::{Effect, NodeId, Rng, Seed, Tag, Time};
+use quorate_machine::{Durable as _, Effect, NodeId, Rng, Seed, Tag, Time};
 use quorate_sim::{
     Bounds, Fault, Invariant, Marks, NodeSet, Plan, Portrait, Step, StepKind, Subject, Trigger, View,
     generate,
 };
 use quorate_txn::commit::{
-    Body, Builder, Command, Commit, Config, Event, Image, Message, Outcome, Record, RecoverError, Refusal,
-    Txn, Vote, WalId,
+    Body, Command, Commit, Config, Event, Image, Message, Outcome, Record, RecoverError, Refusal, Txn, Vote,
+    WalId,
 };
 
 pub use self::account::Account;
@@ -70,13 +70,14 @@ impl Subject for Transfers {
         seed: Seed,
         now: Time,
     ) -> Result<Commit, RecoverError> {
-        let is_cooperative = plan.seed % 3 > 0 || Rng::new(seed.number()).below(3) == 0;
-        let config =
-            Config { forget_at_once: has_careless_callers(plan) && seed.number() % 2 == 0, ..config };
-        let is_old = has_old_wal(plan, config.id);
-        let builder = Builder::new(config).cooperative_termination(is_cooperative);
-        let builder = if is_old { builder.without_wal_id() } else { builder };
-        builder.start(image, seed, now)
+        let cooperative_termination = plan.seed % 3 > 0 || Rng::new(seed.number()).below(3) == 0;
+        let forget_at_once = has_careless_callers(plan) && seed.number() % 2 == 0;
+        let config = Config { forget_at_once, cooperative_termination, ..config };
+
+        if has_old_wal(plan, config.id) {
+            return Commit::recover_without_wal_id(config, image, now);
+        }
+        Commit::recover(config, image, seed, now)
     }
 
     fn app(&self, _: NodeId, plan: &Plan) -> Account {
@@ -151,7 +152,7 @@ impl Subject for Transfers {
         for effect in step.effects {
             match effect {
                 Effect::Send { message: Message { body: Body::Finish(Outcome::Abort), txn, .. }, to }
-                    if *to == txn.node =>
+                    if *to == txn.node && !matches!(step.kind, StepKind::Receive(_)) =>
                 {
                     marks.hit(ABORTED_UNILATERALLY);
                 }
