@@ -26,6 +26,39 @@ pub(crate) fn a_driver_that_works_in_order_never_loses_an_outcome() {
     assert_eq!(outcome.unwrap().get("pay").unwrap(), "receipt");
 }
 
+/// The loop asks for a checkpoint right after each sync, and is killed before it has polled `Ended`.
+#[test]
+fn a_checkpoint_does_not_lose_the_outcome_of_a_saga() {
+    let config = config(Plan::new("order").stage([Step::pivot("pay")]));
+    let now = Time::ZERO;
+    let executor = Executor::recover(config.clone(), Image::default(), Seed::from_parts(0, 0), now);
+    let mut node = Stepper::new(executor.unwrap());
+    node.submit(now, Command::Start { id: None, plan: "order", input: "".into() });
+
+    let mut wal = Vec::new();
+    for _ in ["start", "pay"] {
+        let mut last = None;
+        while let Some(effect) = node.poll(now) {
+            match effect {
+                Effect::Persist { ticket, record } => {
+                    wal.push(record);
+                    last = ticket.or(last);
+                }
+                Effect::Emit(Event::Run(run)) => {
+                    node.submit(now, succeed(&run));
+                }
+                _ => {}
+            }
+        }
+
+        node.persisted(now, last.unwrap());
+        let ticket = node.checkpoint(|_| Err("the WAL was replaced"));
+        assert_eq!(ticket, Ok(None));
+    }
+
+    assert!(Driver::recover(config, wal).unwrap().outcome().is_some());
+}
+
 /// The last disk is still queued when the car fails, so it is abandoned without a call.
 #[test]
 pub(crate) fn the_failed_step_is_known_after_a_restart() {
