@@ -1,6 +1,6 @@
 //! Checks that a user's value survives being stored. For `quorate-txn` and `quorate-replica`; not part of the public API.
 //!
-//! A writer reads its value back, and compares the two by their [`digest`]. A reader writes its value again, and looks
+//! A writer reads its value back, and compares the two by their `digest`. A reader writes its value again, and looks
 //! for the [`Leaves`] of the stored one.
 
 mod digest;
