@@ -126,7 +126,7 @@ impl Open {
     }
 
     /// The open call with this key, if any.
-    fn call_of(&self, key: Key) -> Option<&Call> {
+    pub(super) fn call_of(&self, key: Key) -> Option<&Call> {
         let call = self.steps.get(key.step as usize)?.call.as_ref();
         call.filter(|call| call.undo == key.undo && key.saga == self.name)
     }

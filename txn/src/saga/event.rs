@@ -80,7 +80,7 @@ impl FromStr for Key {
 }
 
 /// How many characters of a report's text are kept.
-const REASON_CHARS_MAX: usize = 1_000;
+pub(super) const REASON_CHARS_MAX: usize = 1_000;
 
 /// How a call ended. A text says why it has not succeeded, and its first 1,000 characters are kept.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]

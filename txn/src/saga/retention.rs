@@ -21,7 +21,7 @@ pub(super) struct WallClock {
 }
 
 impl WallClock {
-    const fn at(self, now: Time) -> u64 {
+    pub(super) const fn at(self, now: Time) -> u64 {
         self.unix_nanos.saturating_add(now.as_nanos().saturating_sub(self.started.as_nanos()))
     }
 

@@ -1,0 +1,52 @@
+//! The replicated state of sagas, as a state machine or as a part of one.
+
+use quorate_txn::saga::replicated::Log;
+
+use super::SagaEntry;
+use crate::{SnapshotError, SnapshotReader, SnapshotWriter, StateMachine};
+
+/// The replicated state of [`Sagas`](super::Sagas). Start a node with `SagaLog::default()`, or make it
+/// [a field of your own state](super#beside-your-own-state-machine).
+#[derive(Clone, Debug, Default)]
+pub struct SagaLog(pub(super) Log);
+
+/// A state machine with a [`SagaLog`] among its fields.
+pub trait HasSagas: StateMachine<Command: Send, Reply: Send> + Send + 'static {
+    /// That field.
+    fn sagas(&self) -> &SagaLog;
+
+    /// The command for which your `apply` passes `entry` to that of the field.
+    fn command(entry: SagaEntry) -> Self::Command;
+}
+
+impl StateMachine for SagaLog {
+    type Command = SagaEntry;
+    type Reply = ();
+
+    fn apply(&mut self, entry: SagaEntry) {
+        self.0.apply(entry);
+    }
+
+    /// An unused log writes nothing, so a running cluster can add it to its state.
+    fn snapshot(&mut self, to: &mut SnapshotWriter) {
+        if !self.0.is_unused() {
+            self.0.snapshot(&mut |part| to.write(part));
+        }
+    }
+
+    fn restore(&mut self, from: &mut SnapshotReader<'_>) -> Result<(), SnapshotError> {
+        let is_unused = from.clone().take(1).is_err();
+        self.0 = if is_unused { Log::default() } else { Log::restore(|| from.read())? };
+        Ok(())
+    }
+}
+
+impl HasSagas for SagaLog {
+    fn sagas(&self) -> &SagaLog {
+        self
+    }
+
+    fn command(entry: SagaEntry) -> SagaEntry {
+        entry
+    }
+}
