@@ -7,13 +7,13 @@ mod digest;
 mod leaves;
 
 pub use self::{
-    digest::{DigestError, digest, hash},
+    digest::{DigestError, digest, hash, readable_digest, shape},
     leaves::{Leaf, Leaves},
 };
 
 /// A decimal type writes a negated zero with its sign, and reads it without. It is the same number.
 #[inline]
-fn without_sign_of_zero(text: &str) -> &str {
+pub fn without_sign_of_zero(text: &str) -> &str {
     match text.strip_prefix('-') {
         Some(digits) if digits.starts_with('0') && digits.bytes().all(|digit| b"0.".contains(&digit)) => {
             digits

@@ -3,14 +3,18 @@
 #[expect(dead_code, reason = "the other test program uses all of it")]
 mod driver;
 
-use std::{alloc::System, process::ExitCode};
+use std::{alloc::System, collections::BTreeMap, process::ExitCode};
 
 use quorate_machine::{Lab, NodeId};
 use quorate_sim::harness::{run_tests, test};
 use quorate_txn::{
     commit::{self, Commit},
-    saga::{Plan, SagaId, Step, executor::Command},
+    saga::{
+        Plan, SagaId, Step,
+        executor::{Act, Command, Job, Script},
+    },
 };
+use serde::{Serialize, de::DeserializeOwned};
 use stats_alloc::{INSTRUMENTED_SYSTEM, Region, StatsAlloc};
 
 use crate::driver::{Driver, FIRST, config, succeed};
@@ -22,6 +26,7 @@ fn main() -> ExitCode {
     let tests = [
         test("cancelled_sagas_do_not_accumulate", cancelled_sagas_do_not_accumulate),
         test("the_plans_of_ended_sagas_are_freed", the_plans_of_ended_sagas_are_freed),
+        test("the_order_of_a_map_is_no_change_of_its_type", the_order_of_a_map_is_no_change_of_its_type),
         test("former_participants_do_not_accumulate", former_participants_do_not_accumulate),
     ];
     run_tests!(tests, test_threads: Some(1))
@@ -66,6 +71,26 @@ fn the_plans_of_ended_sagas_are_freed() {
         bytes_held_by(driver.node)
     });
     assert_eq!(after_all, after_two);
+}
+
+/// The input of the saga has 20 labels and 20,000 numbers.
+#[expect(clippy::disallowed_types, reason = "each reading of it has another order")]
+fn the_order_of_a_map_is_no_change_of_its_type() {
+    fn bytes_to_start<M: FromIterator<(String, u32)> + Serialize + DeserializeOwned + 'static>() -> usize {
+        let charge = Act::pivot("charge", |(), _: Job<(M, Vec<u8>)>| async { Ok(()) });
+        let script = Script::json("order").stage([charge]);
+        let labels = (0..20).map(|number| (format!("label-{number}"), number)).collect();
+        let start = script.begin(None, &(labels, vec![7; 20_000])).expect("it can be stored");
+        let mut driver = Driver::new(config(script.plan()));
+
+        let region = Region::new(ALLOCATOR);
+        assert_eq!(driver.submit(start), None);
+        region.change().bytes_allocated
+    }
+
+    let sorted = bytes_to_start::<BTreeMap<_, _>>();
+    let hashed = bytes_to_start::<std::collections::HashMap<_, _>>();
+    assert!(hashed <= 2 * sorted, "{hashed} bytes instead of {sorted}");
 }
 
 /// No participant responds, so the transaction is aborted after one retransmission.

@@ -205,10 +205,7 @@ fn a_variant_that_keeps_a_field_hides_none_that_drops_it() {
 }
 
 #[test]
-fn a_node_does_not_start_if_the_check_would_take_too_long() {
-    let error = deploy::<Vec<Aliased>>(vec![BILL; 8_000]).expect_err("each tax needs a reading of 168 kB");
-    assert!(error.contains("too many values") && error.contains("`0.tax`"), "{error}");
-
+fn a_long_list_of_integers_may_become_floats() {
     assert_eq!(deploy(vec![1250_u32; 20_000]), Ok(vec![1250.0_f64; 20_000]));
 }
 

@@ -26,7 +26,23 @@ type Name = &'static str;
 /// # Errors
 /// If it has more levels, or cannot be serialized.
 pub fn digest<T: Serialize + ?Sized>(value: &T, depth_max: usize) -> Result<u64> {
-    value.serialize(Digest { levels_left: depth_max })
+    value.serialize(Digest { levels_left: depth_max, mode: Mode::Compact })
+}
+
+/// Like [`digest`], but of the human-readable form. The two are equal unless a part of the value has both forms.
+///
+/// # Errors
+/// If the value has more levels, or cannot be serialized.
+pub fn readable_digest<T: Serialize + ?Sized>(value: &T, depth_max: usize) -> Result<u64> {
+    value.serialize(Digest { levels_left: depth_max, mode: Mode::Readable })
+}
+
+/// Like [`digest`], but all strings are alike, and so are both zeros of a float.
+///
+/// # Errors
+/// If the value has more levels, or cannot be serialized.
+pub fn shape<T: Serialize + ?Sized>(value: &T, depth_max: usize) -> Result<u64> {
+    value.serialize(Digest { levels_left: depth_max, mode: Mode::Shape })
 }
 
 /// Why a value has no digest.
@@ -55,6 +71,14 @@ pub fn hash(value: impl Hash) -> u64 {
 #[derive(Clone, Copy)]
 struct Digest {
     levels_left: usize,
+    mode: Mode,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Mode {
+    Compact,
+    Readable,
+    Shape,
 }
 
 /// A value with fields or elements.
@@ -81,7 +105,7 @@ impl Digest {
     #[inline]
     fn descend(self) -> Result<Self> {
         let levels_left = self.levels_left.checked_sub(1).ok_or(DigestError::TooDeep)?;
-        Ok(Self { levels_left })
+        Ok(Self { levels_left, ..self })
     }
 }
 
@@ -100,12 +124,15 @@ impl Compound {
     }
 }
 
-/// Methods that hash a number for the type, and an expression of their arguments.
+/// Methods that hash a number for the type, and an expression of their arguments. A shape has the one after `or`.
 macro_rules! primitives {
-    ($($number:literal $method:ident($($name:tt: $type:ty),*) = $hashed:expr;)*) => {$(
+    ($($number:literal $method:ident($($name:tt: $type:ty),*) = $hashed:expr $(, or $shape:expr)?;)*) => {$(
         #[inline]
         fn $method(self, $($name: $type),*) -> Result<u64> {
             let number: u8 = $number;
+            $(if self.mode == Mode::Shape {
+                return Ok(hash((number, $shape)));
+            })?
             Ok(hash((number, $hashed)))
         }
     )*};
@@ -133,11 +160,11 @@ impl Serializer for Digest {
         7 serialize_i32(value: i32) = value;
         8 serialize_i64(value: i64) = value;
         9 serialize_i128(value: i128) = value;
-        10 serialize_f32(value: f32) = value.to_bits();
-        11 serialize_f64(value: f64) = value.to_bits();
+        10 serialize_f32(value: f32) = value.to_bits(), or (value + 0.0).to_bits();
+        11 serialize_f64(value: f64) = value.to_bits(), or (value + 0.0).to_bits();
         12 serialize_bool(value: bool) = value;
         13 serialize_char(value: char) = value;
-        14 serialize_str(value: &str) = without_sign_of_zero(value);
+        14 serialize_str(value: &str) = without_sign_of_zero(value), or ();
         15 serialize_bytes(value: &[u8]) = value;
         16 serialize_none() = ();
         17 serialize_unit() = ();
@@ -200,8 +227,9 @@ impl Serializer for Digest {
     }
 
     /// postcard stores the compact form of a value. For JSON, it also reveals what the form for people omits.
+    #[inline]
     fn is_human_readable(&self) -> bool {
-        false
+        self.mode == Mode::Readable
     }
 }
 

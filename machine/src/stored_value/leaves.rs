@@ -36,6 +36,16 @@ impl Leaves {
         self.0.iter().fold(0, |sum, leaf| sum.wrapping_add(leaf.0))
     }
 
+    /// The [`sum`](Self::sum) of one value, without allocating.
+    ///
+    /// # Errors
+    /// If it is malformed.
+    pub fn sum_of<'de, D: Deserializer<'de>>(from: D) -> Result<u64, D::Error> {
+        let mut sum = 0_u64;
+        Walk::root(&mut |leaf, _| sum = sum.wrapping_add(leaf.0)).deserialize(from)?;
+        Ok(sum)
+    }
+
     /// A leaf that `other` has less often.
     pub fn missing_in(mut self, mut other: Self) -> Option<Leaf> {
         if self.sum() == other.sum() {

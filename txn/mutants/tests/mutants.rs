@@ -11,6 +11,7 @@ mod hunt;
 mod tests {
     pub(crate) mod attempts;
     pub(crate) mod cancel;
+    pub(crate) mod checked_once;
     pub(crate) mod cluster;
     pub(crate) mod commit_search;
     pub(crate) mod compensations;
@@ -21,6 +22,8 @@ mod tests {
     pub(crate) mod give_up_search;
     pub(crate) mod idempotency;
     pub(crate) mod json_deployments;
+    pub(crate) mod json_losses;
+    pub(crate) mod json_normalized;
     pub(crate) mod json_values;
     pub(crate) mod late;
     pub(crate) mod limits;
@@ -44,6 +47,7 @@ mod tests {
     pub(crate) mod timeouts;
     pub(crate) mod types;
     pub(crate) mod uncalled;
+    pub(crate) mod unstorable;
 }
 
 use quorate_sim::hunt::Seeded;

@@ -138,7 +138,8 @@ impl Open {
 
     /// Whether this result of an open call has the type of its step. That of a compensation is not stored.
     pub(super) fn decodes_result(&self, key: Key, result: &[u8]) -> bool {
-        key.undo || self.compiled.plan.steps()[key.step as usize].decoder.check(result).is_ok()
+        let step = &self.compiled.plan.steps()[key.step as usize];
+        key.undo || step.checked.contains(result) || step.decoder.check(result).is_ok()
     }
 
     /// Checks a result from `Script::complete`. A key does not show its plan, so another script may have encoded it.
@@ -237,6 +238,7 @@ impl Open {
             },
             attempt,
             timeout: times_out_at.since(shared.clock.latest()),
+            result_bytes_max: shared.config.data_bytes_max,
         }));
     }
 
@@ -404,13 +406,15 @@ impl Open {
             // Recovery treats `End::Failed` as the reason for the compensation, and the saga already has one.
             (false, Kind::Undoable, Report::Failed(_)) if self.failure.is_some() => End::Undone,
             (false, Kind::Undoable | Kind::Pivot, Report::Failed(_)) => End::Failed,
-            (false, Kind::Undoable, Report::Unknown(_)) if is_wait_over => {
+            (false, Kind::Undoable, Report::Unknown(_) | Report::Unstorable(_)) if is_wait_over => {
                 self.call_after_wait(step, shared);
                 return;
             }
-            (false, Kind::Undoable, Report::Unknown(_)) if is_last_attempt => End::Unknown,
+            (false, Kind::Undoable, Report::Unknown(_) | Report::Unstorable(_)) if is_last_attempt => {
+                End::Unknown
+            }
             _ => {
-                self.retry(step, report.reason(), shared, out);
+                self.retry(step, report, shared, out);
                 return;
             }
         };
@@ -425,8 +429,12 @@ impl Open {
     /// because the records do not show which ones were stuck.
     pub(super) fn can_settle(&self, key: Key) -> bool {
         let Some(call) = self.call_of(key) else { return false };
-        let must_succeed = key.undo || self.compiled.plan.steps()[key.step as usize].kind != Kind::Undoable;
-        call.is_stuck || (call.is_resumed && must_succeed)
+        call.is_stuck || (call.is_resumed && self.must_succeed(key))
+    }
+
+    /// Whether this call is never abandoned.
+    pub(super) fn must_succeed(&self, key: Key) -> bool {
+        key.undo || self.compiled.plan.steps()[key.step as usize].kind != Kind::Undoable
     }
 
     /// Settles a stuck call. That is confirmed only once it is durable, since an earlier crash would repeat

@@ -91,7 +91,7 @@ impl Open {
                 return;
             }
             Report::Done(result) => End::Done(result.clone()),
-            Report::Unknown(_) => End::Unknown,
+            Report::Unknown(_) | Report::Unstorable(_) => End::Unknown,
         };
 
         self.steps[step] = Progress { end, call: None };

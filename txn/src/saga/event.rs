@@ -93,6 +93,9 @@ pub enum Report {
     Failed(String),
     /// The outcome is unknown, for example after a timeout or a broken connection. The call is retried.
     Unknown(String),
+    /// The call has returned a result that cannot be stored, so its outcome counts as [unknown](Self::Unknown). Another attempt is
+    /// unlikely to help, so a call that must succeed is [stuck](super::executor::Event::Stuck) immediately.
+    Unstorable(String),
 }
 
 impl Report {
@@ -100,7 +103,9 @@ impl Report {
     pub(super) fn reason(&self) -> String {
         match self {
             Self::Done(_) => String::new(),
-            Self::Failed(reason) | Self::Unknown(reason) => reason.chars().take(REASON_CHARS_MAX).collect(),
+            Self::Failed(reason) | Self::Unknown(reason) | Self::Unstorable(reason) => {
+                reason.chars().take(REASON_CHARS_MAX).collect()
+            }
         }
     }
 }

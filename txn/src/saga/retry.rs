@@ -2,12 +2,11 @@
 //!
 //! Attempts and their errors are kept in memory only.
 
-use alloc::string::String;
-
 use quorate_machine::OutboxOf;
 
 use super::{
     call::{Call, State},
+    event::Report,
     executor::{Event, Executor},
     open::{Open, Shared},
 };
@@ -24,17 +23,19 @@ impl Open {
     pub(super) fn retry(
         &mut self,
         step: usize,
-        error: String,
+        report: &Report,
         shared: &mut Shared,
         out: &mut OutboxOf<Executor>,
     ) {
         let Some(mut call) = self.steps[step].call.take() else { return };
         let undo = call.undo;
         let key = self.key(step, undo);
+        let error = report.reason();
         call.last_error = Some(error.as_str().into());
         out.emit(Event::Retrying { key, step: self.name_of(step), attempt: call.attempt, error });
 
-        let is_newly_stuck = !call.is_stuck && self.is_exhausted(step, &call, shared);
+        let is_hopeless = matches!(report, Report::Unstorable(_)) && self.must_succeed(key);
+        let is_newly_stuck = !call.is_stuck && (is_hopeless || self.is_exhausted(step, &call, shared));
         if is_newly_stuck {
             call.is_stuck = true;
         }

@@ -1,161 +1,219 @@
-//! Finds a stored field that a type would drop.
+//! Finds a stored value that a type would drop.
 //!
-//! serde does not say which fields it ignores, least of all inside `tag`, `untagged` and `flatten`. So the stored text is
-//! compared with what the type writes after reading it. A value that is missing there may still have been read, for example
-//! through an alias. To find out, it is replaced in the stored text: a type that gives the same result has not read it.
+//! The stored text is compared with what the type writes after reading it. A value that is missing there may still have been
+//! read, for example through an alias. Usually the way in which the type has asked for it shows that. Inside `tag`, `untagged` and
+//! `flatten` it does not, and a conversion can discard what it has read. Then a [`Probe`] decides.
 
-use alloc::{collections::BTreeMap, format, string::String, vec, vec::Vec};
+use alloc::{format, string::String, vec::Vec};
+use core::ptr;
 
-use quorate_machine::stored_value::hash;
-use serde_json::value::RawValue;
+use super::{
+    probe::{Probe, Rewrite},
+    tree::{Balance, Node, Reading},
+};
 
-/// Replaces a value that is written differently. An enum with `serde(other)` reads it like any variant that it lacks.
-const STRING: &[u8] = br#""\u0000?""#;
+/// An enum with `serde(other)` reads this like any variant that it lacks.
+const STRING: &str = r#""\u0000?""#;
 
-/// These replace a field that is not written again. Only a type that takes any JSON accepts both.
-const TWO_TYPES: &[&[u8]] = &[b"true", STRING];
+/// Only a type that takes any JSON accepts both this and [`STRING`].
+const BOOL: &str = "true";
 
-/// Each test reads the text again. This limits the bytes of all of them.
+/// An enum with `serde(other)` accepts this as well as [`STRING`], but a string does not.
+const VARIANT: &str = r#"{"\u0000?":null}"#;
+
+/// A longer list is no tuple or array, so its type also reads a part of it.
+const TUPLE_MAX: usize = 32;
+
+/// An object with more fields is treated as a map, whose type also reads a part of it.
+const STRUCT_MAX: usize = 128;
+
+/// This limits the sum of the bytes of all probes.
 const WORK_MAX: usize = 1 << 30;
 
-/// No type reads deeper levels, except as raw text.
-const DEPTH_MAX: usize = 128;
+/// A stored text, and what a type makes of it.
+pub(super) struct Comparison<'a> {
+    stored: Node<'a>,
+    rewrite: Rewrite,
+    contents: Balance,
+    names: Balance,
+    values: Balance,
+    lengths: Balance,
+    has_new_name: bool,
+}
 
-/// Checks that each value in `stored` matters to `read`, which returns a digest of what a type makes of a text. `rewritten` is
-/// what that type writes after reading `stored`.
-pub(super) fn check(stored: &[u8], rewritten: &[u8], read: fn(&[u8]) -> Option<u64>) -> Result<(), String> {
-    let nodes = nodes_of(stored);
-    let before = Counts::of(&nodes);
-    let after = Counts::of(&nodes_of(rewritten));
+/// Why a node does not count as read.
+#[derive(Clone, Copy)]
+enum Problem {
+    Dropped,
+    Fallback,
+    TooMany,
+}
 
-    let is_missing = |node: &Node<'_>| after.contents.get(&node.content) < before.contents.get(&node.content);
-    let is_written = |node: &Node<'_>| after.names.get(&node.name) >= before.names.get(&node.name);
+impl<'a> Comparison<'a> {
+    /// `rewritten` is what `rewrite` has returned for `stored`, and `mark` reads with the same type.
+    pub(super) fn new(
+        stored: &'a str,
+        rewritten: &str,
+        mark: fn(&Node<'_>),
+        rewrite: Rewrite,
+    ) -> serde_json::Result<Self> {
+        let stored = Node::parse(stored)?;
+        let rewritten = Node::parse(rewritten)?;
+        mark(&stored);
 
-    // If the name of a list is gone, the test of the list stands for its elements.
-    let needs_test =
-        |node: &&Node<'_>| node.text != "null" && is_missing(node) && (is_written(node) || !node.is_element);
-    let suspects: Vec<_> = nodes.iter().filter(needs_test).collect();
-    if suspects.len().saturating_mul(stored.len()) > WORK_MAX {
-        let first = describe(&nodes, suspects[0]);
-        return Err(format!(
-            "the type writes too many values differently to check them all, such as {first}"
-        ));
+        #[expect(clippy::redundant_closure_for_method_calls, reason = "the method is tied to one lifetime")]
+        let contents = Balance::new(&stored, &rewritten, |node| node.content());
+        let names = Balance::new(&stored, &rewritten, |node| node.name);
+        let values = Balance::new(&stored, &rewritten, |node| node.value);
+        let lengths = Balance::new(&stored, &rewritten, |node| node.children.len() as u64);
+        let has_new_name = names.has_surplus();
+        Ok(Self { stored, rewrite, contents, names, values, lengths, has_new_name })
     }
 
-    // With a random default or order, each reading differs. A field that is still written then counts as read.
-    let original = read(stored);
-    let is_repeatable = read(stored) == original;
+    /// Checks that each stored value is written again, or matters to the type.
+    pub(super) fn check_all_is_read(&self) -> Result<(), String> {
+        let mut fields = Vec::new();
+        let mut elements = Vec::new();
+        for node in self.missing() {
+            match node.reading.get() {
+                Reading::Ignored => return Err(self.explain(Problem::Dropped, node)),
+                Reading::Variant => {}
+                Reading::Typed if self.values.is_kept(node) => {}
+                _ if self.is_element(node) && !self.names.is_kept(node) => elements.push(node),
+                Reading::Hidden | Reading::Typed | Reading::UnknownVariant => fields.push(node),
+            }
+        }
 
-    for node in suspects {
-        let is_ignored = |replacement: &&[u8]| match read(&replace(stored, node.text, replacement)) {
-            Some(digest) if is_repeatable => Some(digest) == original,
-            Some(_) => !is_written(node),
-            None => false,
+        // Usually each excerpt has about this size, so there is no need to reach the limit first.
+        if fields.len().saturating_mul(self.excerpt_bytes(&self.stored)) > WORK_MAX {
+            return Err(self.explain(Problem::TooMany, fields[0]));
+        }
+
+        let mut work = 0;
+        for node in fields {
+            self.probe_field(node, &mut work).map_err(|problem| self.explain(problem, node))?;
+        }
+        for node in elements {
+            self.probe_element(node, &mut work).map_err(|problem| self.explain(problem, node))?;
+        }
+        Ok(())
+    }
+
+    /// Checks that nothing has changed where serde hides what is read. A conversion there looks like an untagged variant that
+    /// reads another.
+    pub(super) fn check_changes_are_visible(&self) -> Result<(), String> {
+        for node in self.missing() {
+            if matches!(node.reading.get(), Reading::Hidden | Reading::UnknownVariant) {
+                let field = self.stored.describe(node);
+                return Err(format!(
+                    "{field} would change, but inside `tag`, `untagged` or `flatten` no string may be normalized"
+                ));
+            }
+        }
+        Ok(())
+    }
+
+    /// The nodes that the type may not have written again under their name. Outer ones come first.
+    fn missing(&self) -> Vec<&Node<'a>> {
+        let mut nodes = self.stored.all();
+        nodes.retain(|node| node.text() != "null" && !self.contents.is_kept(node));
+        nodes
+    }
+
+    fn is_element(&self, node: &Node<'a>) -> bool {
+        node.key.is_none() && !ptr::eq(node, &raw const self.stored)
+    }
+
+    /// Whether an excerpt has only one child of this node. A type that shortens a collection does not read each on its own.
+    fn is_cut(&self, node: &Node<'_>) -> bool {
+        is_collection(node) && self.lengths.is_kept(node)
+    }
+
+    /// The size of a node if each collection is cut to its first child.
+    fn excerpt_bytes(&self, node: &Node<'_>) -> usize {
+        match &node.children[..] {
+            [] => node.text().len(),
+            [first, ..] if self.is_cut(node) => self.excerpt_bytes(first),
+            children => children.iter().map(|child| self.excerpt_bytes(child)).sum(),
+        }
+    }
+
+    /// Probes a node in an excerpt, and in the whole text unless that shows it to be read.
+    fn probe_field(&self, node: &Node<'a>, work: &mut usize) -> Result<(), Problem> {
+        if let Some(excerpt) = Probe::new(&self.stored, node, &|node| self.is_cut(node), self.rewrite) {
+            if self.check_is_read(&excerpt, node).is_ok() {
+                return add_work(work, excerpt.bytes());
+            }
+        }
+
+        let whole = Probe::new(&self.stored, node, &|_| false, self.rewrite).ok_or(Problem::Dropped)?;
+        self.check_is_read(&whole, node)?;
+        add_work(work, whole.bytes())
+    }
+
+    /// Probes an element of a list that is renamed, shorter or no longer written. The check of the list itself stands for its
+    /// elements, except for a variant.
+    fn probe_element(&self, node: &Node<'a>, work: &mut usize) -> Result<(), Problem> {
+        if !self.may_be_fallback(node) {
+            return Ok(());
+        }
+
+        let Some(excerpt) = Probe::new(&self.stored, node, &is_collection, self.rewrite) else {
+            return add_work(work, self.stored.text().len());
         };
-        let replacements = if is_written(node) { &[STRING] } else { TWO_TYPES };
-        if replacements.iter().all(is_ignored) {
-            return Err(format!("the type would drop {}", describe(&nodes, node)));
+        if excerpt.ignores(STRING) && excerpt.ignores(VARIANT) && !excerpt.ignores(BOOL) {
+            return Err(Problem::Fallback);
         }
-    }
-    Ok(())
-}
-
-/// A value at any level of a text.
-struct Node<'a> {
-    /// A part of the whole text.
-    text: &'a str,
-    /// The position of the array or object that has it, and its index or key there.
-    parent: Option<(usize, String)>,
-    is_element: bool,
-    depth: usize,
-    /// A hash of the name of the innermost field that has it.
-    name: u64,
-    /// A hash of `name` and of the value, but not of the nodes within it. It includes no position, because each `HashSet` has
-    /// its own order.
-    content: u64,
-}
-
-impl<'a> Node<'a> {
-    fn new(value: &'a RawValue, parent: Option<(usize, String)>, depth: usize, name: u64) -> Self {
-        let text = value.get();
-        // An integer that has become a float is the same value.
-        let own_text = if text.starts_with(['{', '[']) { &text[..1] } else { text.trim_end_matches(".0") };
-        Self { text, parent, is_element: false, depth, name, content: hash((name, own_text)) }
+        add_work(work, excerpt.bytes())
     }
 
-    /// `position` is its own.
-    fn children(&self, position: usize) -> Vec<Self> {
-        let depth = self.depth + 1;
-        let mut children = Vec::new();
-
-        if self.text.starts_with('[') {
-            let elements: Vec<&RawValue> = serde_json::from_str(self.text).unwrap_or_default();
-            for (index, element) in elements.into_iter().enumerate() {
-                let child = Self::new(element, Some((position, format!("{index}"))), depth, self.name);
-                children.push(Self { is_element: true, ..child });
-            }
+    fn check_is_read(&self, probe: &Probe, node: &Node<'_>) -> Result<(), Problem> {
+        if !probe.ignores(STRING) {
+            return Ok(());
         }
 
-        if self.text.starts_with('{') {
-            let fields: BTreeMap<String, &RawValue> = serde_json::from_str(self.text).unwrap_or_default();
-            for (key, field) in fields {
-                let name = hash(&key);
-                children.push(Self::new(field, Some((position, key)), depth, name));
-            }
+        let is_overwritten = self.names.is_kept(node) && !probe.varies(node.name);
+        if is_overwritten || probe.ignores(BOOL) {
+            return Err(Problem::Dropped);
         }
-        children
-    }
-}
-
-/// Outer values come first.
-fn nodes_of(text: &[u8]) -> Vec<Node<'_>> {
-    let Ok(root) = serde_json::from_slice(text) else { return Vec::new() };
-    let mut nodes = vec![Node::new(root, None, 0, 0)];
-
-    let mut position = 0;
-    while let Some(node) = nodes.get(position) {
-        if node.depth < DEPTH_MAX {
-            let children = node.children(position);
-            nodes.extend(children);
+        if self.may_be_fallback(node) && probe.ignores(VARIANT) {
+            return Err(Problem::Fallback);
         }
-        position += 1;
+        Ok(())
     }
-    nodes
-}
 
-/// How many nodes have each name, and each content.
-#[derive(Default)]
-struct Counts {
-    names: BTreeMap<u64, usize>,
-    contents: BTreeMap<u64, usize>,
-}
-
-impl Counts {
-    fn of(nodes: &[Node<'_>]) -> Self {
-        let mut counts = Self::default();
-        for node in nodes {
-            *counts.names.entry(node.name).or_default() += 1;
-            *counts.contents.entry(node.content).or_default() += 1;
+    /// Whether this can be a variant that is written as another one, although not under the same name. A hidden field that is no
+    /// longer written looks the same, unless no name is new.
+    fn may_be_fallback(&self, node: &Node<'_>) -> bool {
+        match node.reading.get() {
+            Reading::UnknownVariant => !self.values.is_kept(node),
+            Reading::Hidden => !self.values.is_kept(node) && self.has_new_name,
+            Reading::Typed | Reading::Variant | Reading::Ignored => false,
         }
-        counts
+    }
+
+    fn explain(&self, problem: Problem, node: &Node<'a>) -> String {
+        let field = self.stored.describe(node);
+        match problem {
+            Problem::Dropped => format!("the type would drop {field}"),
+            Problem::Fallback => format!(
+                "the type would read {field} like an unknown variant; keep the stored variant, in a field without \
+                `skip_serializing`"
+            ),
+            Problem::TooMany => format!(
+                "the type writes too many values differently to check them all, such as {field}; write it as it is \
+                stored, as with `serde(rename = \"old\", alias = \"new\")`"
+            ),
+        }
     }
 }
 
-/// `part` must be a slice of `text`.
-fn replace(text: &[u8], part: &str, replacement: &[u8]) -> Vec<u8> {
-    let start = part.as_ptr().addr() - text.as_ptr().addr();
-    [&text[..start], replacement, &text[start + part.len()..]].concat()
+fn is_collection(node: &Node<'_>) -> bool {
+    let fixed_max = if node.is_list() { TUPLE_MAX } else { STRUCT_MAX };
+    node.children.len() > fixed_max
 }
 
-/// Names a node by its path, such as `items.0.coupon`.
-fn describe(nodes: &[Node<'_>], node: &Node<'_>) -> String {
-    let mut path = Vec::new();
-    let mut parent = &node.parent;
-    while let Some((position, key)) = parent {
-        path.push(key.as_str());
-        parent = &nodes[*position].parent;
-    }
-    path.reverse();
-
-    if path.is_empty() { "the stored value".into() } else { format!("the field `{}`", path.join(".")) }
+fn add_work(work: &mut usize, bytes: usize) -> Result<(), Problem> {
+    *work = work.saturating_add(bytes);
+    if *work > WORK_MAX { Err(Problem::TooMany) } else { Ok(()) }
 }

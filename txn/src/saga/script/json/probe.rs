@@ -1,0 +1,112 @@
+//! Finds out whether a node matters to a type: it is replaced in the text, and a type that gives the same result has not read it.
+
+use alloc::{collections::BTreeMap, string::String};
+use core::{ops::Range, ptr, slice};
+
+use quorate_machine::stored_value::hash;
+
+use super::tree::Node;
+
+/// Returns what a type writes after reading a text.
+pub(super) type Rewrite = fn(&str) -> serde_json::Result<String>;
+
+/// A text that the type accepts, with one node to replace.
+pub(super) struct Probe {
+    rewrite: Rewrite,
+    text: String,
+    node: Range<usize>,
+    /// What the type has written before any replacement.
+    original: String,
+}
+
+impl Probe {
+    /// Copies `root`, but only one child of each collection that `is_cut` selects: the one with `node`, or else the first. So the
+    /// probes of all elements of a list take linear time. `None` if the type rejects that text.
+    pub(super) fn new<'a>(
+        root: &Node<'a>,
+        node: &Node<'a>,
+        is_cut: &dyn Fn(&Node<'_>) -> bool,
+        rewrite: Rewrite,
+    ) -> Option<Self> {
+        let mut probe = Self { rewrite, text: String::new(), node: 0..0, original: String::new() };
+        probe.copy(root, node, is_cut);
+        probe.original = rewrite(&probe.text).ok()?;
+        Some(probe)
+    }
+
+    fn copy<'a>(&mut self, from: &Node<'a>, node: &Node<'a>, is_cut: &dyn Fn(&Node<'_>) -> bool) {
+        let text = from.text();
+        if ptr::eq(from, node) {
+            self.node = self.text.len()..self.text.len() + text.len();
+            self.text.push_str(text);
+            return;
+        }
+        if from.children.is_empty() {
+            self.text.push_str(text);
+            return;
+        }
+
+        let mut children = &from.children[..];
+        if is_cut(from) {
+            children = slice::from_ref(&children[from.position_of(node).unwrap_or(0)]);
+        }
+
+        self.text.push_str(&text[..1]);
+        for (position, child) in children.iter().enumerate() {
+            if position > 0 {
+                self.text.push(',');
+            }
+            if let Some(key) = child.key {
+                self.text.push_str(key.get());
+                self.text.push(':');
+            }
+            self.copy(child, node, is_cut);
+        }
+        self.text.push_str(&text[text.len() - 1..]);
+    }
+
+    pub(super) fn bytes(&self) -> usize {
+        self.text.len()
+    }
+
+    /// Whether the type gives the same result with this replacement, apart from fields that differ in each reading.
+    pub(super) fn ignores(&self, replacement: &str) -> bool {
+        let replaced = [&self.text[..self.node.start], replacement, &self.text[self.node.end..]].concat();
+        let Ok(written) = (self.rewrite)(&replaced) else { return false };
+        if written == self.original {
+            return true;
+        }
+
+        // This reading comes last, so that it shows a default from a clock that has advanced in the meantime.
+        let again = self.read_again();
+        let written = outline(&written);
+        let is_unaffected = |(name, sum)| written.get(name) == Some(sum) || again.get(name) != Some(sum);
+        outline(&self.original).iter().all(is_unaffected)
+    }
+
+    /// Whether the fields with this name differ in each reading, as a generated default does.
+    pub(super) fn varies(&self, name: u64) -> bool {
+        self.read_again().get(&name) != outline(&self.original).get(&name)
+    }
+
+    fn read_again(&self) -> BTreeMap<u64, u64> {
+        outline(&(self.rewrite)(&self.text).unwrap_or_default())
+    }
+}
+
+/// A hash of the values of each name. It ignores the order of collections, and of the bytes of a string, because that can be a
+/// joined `HashSet`.
+fn outline(text: &str) -> BTreeMap<u64, u64> {
+    let mut sums = BTreeMap::<u64, u64>::new();
+    let Ok(root) = Node::parse(text) else { return sums };
+    for node in root.all() {
+        let mut value = node.value;
+        if node.text().starts_with('"') {
+            value = node.text().bytes().map(hash).fold(0, u64::wrapping_add);
+        }
+
+        let sum = sums.entry(node.name).or_default();
+        *sum = sum.wrapping_add(hash((value, node.children.len())));
+    }
+    sums
+}
