@@ -36,9 +36,20 @@ impl StateMachine for SagaLog {
 
     fn restore(&mut self, from: &mut SnapshotReader<'_>) -> Result<(), SnapshotError> {
         let is_unused = from.clone().take(1).is_err();
-        self.0 = if is_unused { Log::default() } else { Log::restore(|| from.read())? };
+        if is_unused {
+            self.0 = Log::default();
+            return Ok(());
+        }
+
+        self.0 = Log::restore(|| from.read()).map_err(|cause| NotRestored { cause })?;
         Ok(())
     }
+}
+
+#[derive(Debug, thiserror::Error)]
+#[error("the `SagaLog`, which must come last in a snapshot, cannot be read: {cause}")]
+struct NotRestored {
+    cause: SnapshotError,
 }
 
 impl HasSagas for SagaLog {

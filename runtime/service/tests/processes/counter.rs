@@ -4,6 +4,7 @@
 mod client;
 mod cluster;
 mod node;
+mod orders;
 mod shop;
 mod wipes;
 
@@ -15,8 +16,8 @@ use std::{
 use quorate_sim::depth::is_full;
 
 pub(crate) use self::{
-    client::Kind, node::run_node, shop::a_shop_survives_a_deployment_and_rollbacks,
-    wipes::each_client_gets_its_own_replies,
+    client::Kind, node::run_node, orders::each_order_has_one_saga,
+    shop::a_shop_survives_a_deployment_and_rollbacks, wipes::each_client_gets_its_own_replies,
 };
 use self::{
     client::{Addition, Client, Outcomes, add_numbers},

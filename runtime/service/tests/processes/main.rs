@@ -64,6 +64,7 @@ fn main() -> ExitCode {
         test("counter::additions_in_sessions_survive_killed_leaders", || {
             counter::additions_survive_killed_leaders(Kind::InSession);
         }),
+        test("counter::orders::each_order_has_one_saga", counter::each_order_has_one_saga),
         test(
             "counter::shop::a_shop_survives_a_deployment_and_rollbacks",
             counter::a_shop_survives_a_deployment_and_rollbacks,

@@ -39,10 +39,21 @@ impl Cluster {
 
     /// Kills the process of the leader, and returns its id.
     pub(crate) fn kill_leader(&mut self) -> u64 {
-        let leader = Client::new(self.folder(), 1).ask_until_known("leader");
-        let id = leader.try_into().unwrap();
+        let id = self.leader();
         self.kill(id);
         id
+    }
+
+    pub(crate) fn leader(&self) -> u64 {
+        Client::new(self.folder(), 1).ask_until_known("leader").try_into().unwrap()
+    }
+
+    /// Freezes a node during a call.
+    #[cfg(unix)]
+    pub(crate) fn pause(&self, id: u64, meanwhile: impl FnOnce()) {
+        self.processes[index(id)].signal("STOP");
+        meanwhile();
+        self.processes[index(id)].signal("CONT");
     }
 
     pub(crate) fn kill(&mut self, id: u64) {

@@ -1,4 +1,4 @@
-//! The program of a node: a replicated counter and a register, or a shop, which it serves to clients over TCP.
+//! The program of a node: a replicated counter and a register, a shop or sagas, which it serves to clients over TCP.
 
 use std::{
     fs,
@@ -9,13 +9,14 @@ use std::{
 };
 
 use quorate_service::{
-    Config, Error, Node, Session, Sessions, SnapshotReader, SnapshotWriter, StateMachine, Unreadable,
-    block_on,
+    Config, Error, Node, Replicated, Session, Sessions, SnapshotReader, SnapshotWriter, StateMachine,
+    Unreadable, block_on,
 };
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
 use super::{
     cluster::address_file,
+    orders,
     shop::{v1, v2},
 };
 
@@ -79,6 +80,7 @@ pub(crate) fn run_node(arguments: &[&str]) {
         "default" => run(config, id, folder, answer),
         "shop 1" => run(config, id, folder, v1::answer),
         "shop 2" => run(config, id, folder, v2::answer),
+        "orders" => orders::run(config, id, folder),
         _ => panic!("unknown setting: {setting}"),
     }
 }
@@ -102,6 +104,15 @@ type Answer<S> = fn(&Node<Sessions<S>>, u64, &[&str]) -> Result<i64, Error>;
 /// Serves clients until the process is killed. If the node stops before that, it prints why.
 fn run<S: State>(config: Config, id: u64, folder: &Path, answer: Answer<S>) {
     let node = Node::start(config, Sessions::new(S::default())).unwrap();
+    listen(&node, id, folder, &|words| answer(&node, id, words));
+}
+
+pub(super) fn listen<S: Replicated<Command: Send, Reply: Send> + 'static>(
+    node: &Node<S>,
+    id: u64,
+    folder: &Path,
+    answer: &(impl Fn(&[&str]) -> Result<i64, Error> + Sync),
+) {
     let clients = TcpListener::bind("127.0.0.1:0").unwrap();
 
     // The file is renamed into place, so that no client reads half of the address.
@@ -112,10 +123,11 @@ fn run<S: State>(config: Config, id: u64, folder: &Path, answer: Answer<S>) {
 
     let watched = node.clone();
     thread::spawn(move || println!("{}", block_on(watched.ended())));
-    for stream in clients.incoming() {
-        let node = node.clone();
-        thread::spawn(move || serve(stream.unwrap(), &|words| answer(&node, id, words)));
-    }
+    thread::scope(|scope| {
+        for stream in clients.incoming() {
+            scope.spawn(|| serve(stream.unwrap(), answer));
+        }
+    });
 }
 
 /// Answers each line of a client with the number that it asks for, or with the name of the error.
@@ -163,9 +175,19 @@ pub(super) fn answer_for_any_state<S: State>(
     id: u64,
     words: &[&str],
 ) -> Result<i64, Error> {
-    let own_id = |()| id.try_into().unwrap();
     match words {
         ["open"] => Ok(block_on(Session::open(node, 1_000))?.id.try_into().unwrap()),
+        _ => answer_operator(node, id, words),
+    }
+}
+
+pub(super) fn answer_operator<S: Replicated<Command: Send, Reply: Send> + 'static>(
+    node: &Node<S>,
+    id: u64,
+    words: &[&str],
+) -> Result<i64, Error> {
+    let own_id = |()| id.try_into().unwrap();
+    match words {
         ["new"] => block_on(node.new_cluster()).map(|()| 0),
         ["replace", id, address] => {
             block_on(node.replace_disk(id.parse().unwrap(), address.parse().unwrap())).map(|()| 0)
