@@ -204,3 +204,21 @@ pub(crate) fn jitter_adds_at_most_half_and_never_shortens_a_backoff() {
         assert!(backoff <= waited && waited <= backoff * 3 / 2, "{waited:?} instead of {backoff:?}");
     }
 }
+
+#[test]
+fn the_error_of_each_attempt_is_an_event_and_the_last_one_is_listed() {
+    let mut driver = Driver::started(config(Plan::new("order").stage([Step::pivot("pay")])), "");
+    driver.report("pay", Report::Unknown("connection refused".into()));
+    for seconds in [1, 30] {
+        driver.wait(Duration::from_secs(seconds));
+    }
+
+    let errors = driver.events.iter().filter_map(|event| {
+        let Event::Retrying { step, attempt, error, .. } = event else { return None };
+        Some(format!("{step} {attempt}: {error}"))
+    });
+    assert_eq!(errors.collect::<Vec<_>>(), ["pay 1: connection refused", "pay 2: the call has timed out"]);
+
+    let status = driver.node.machine().list().next().unwrap();
+    assert_eq!(status.calls[0].last_error.as_deref(), Some("the call has timed out"));
+}

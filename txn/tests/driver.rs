@@ -47,6 +47,15 @@ impl Driver {
     }
 
     pub(crate) fn recover(config: Config, wal: Vec<Record>) -> Result<Self, RecoverError> {
+        Self::recover_at(config, wal, Duration::ZERO)
+    }
+
+    /// With this reading of the wall clock, since the Unix epoch.
+    pub(crate) fn recover_at(
+        config: Config,
+        wal: Vec<Record>,
+        wall_clock: Duration,
+    ) -> Result<Self, RecoverError> {
         let mut image = Image::default();
         for record in &wal {
             Executor::absorb(&mut image, record.clone())?;
@@ -54,7 +63,8 @@ impl Driver {
 
         let now = Time::ZERO;
         let synced = wal.len();
-        let node = Stepper::new(Executor::recover(config.clone(), image, Seed::from_parts(0, 0), now)?);
+        let seed = Seed::from_parts(0, u64::try_from(wall_clock.as_nanos()).expect("at most 500 years"));
+        let node = Stepper::new(Executor::recover(config.clone(), image, seed, now)?);
         let mut driver = Self { config, node, wal, synced, ticket: Ticket::NONE, now, events: Vec::new() };
         driver.poll();
         Ok(driver)

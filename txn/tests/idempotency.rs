@@ -123,3 +123,11 @@ pub(crate) fn the_example_leaves_nothing_of_a_failed_trip() {
         "320 from ann, 320 from bob, a room for ann, a room for bob, a seat for ann, a seat for bob"
     );
 }
+
+#[test]
+fn an_action_and_its_compensation_share_only_their_resource() {
+    let charge = Job::new("n1-7-0".parse().unwrap(), (), ());
+    let refund = Job::new("n1-7-0-undo".parse().unwrap(), (), ());
+    assert_ne!(charge.call_key.to_string(), refund.call_key.to_string(), "the service skips the refund");
+    assert_eq!(charge.resource, refund.resource);
+}

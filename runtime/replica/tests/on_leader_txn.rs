@@ -1,7 +1,7 @@
 //! `quorate-txn` on a leader. Its records and checkpoints can be read back, so `OnLeader` restarts none of its
 //! instances, and its coordinator can give up on a participant.
 
-use core::time::Duration;
+use core::{cell::Cell, time::Duration};
 
 use quorate_machine::{Durable, Lab, NodeId};
 use quorate_quorum::Voters;
@@ -93,7 +93,12 @@ fn sagas_end() {
         .stage([Act::pivot("card", charge)]);
 
     let config = saga::Config::new(OWN, vec![trip.plan()]);
-    let begin = || trip.begin(None, &100).unwrap();
+    let begun = Cell::new(0);
+    let begin = || {
+        begun.set(begun.get() + 1);
+        let id = format!("trip-{}", begun.get());
+        trip.begin((begun.get() % 2 == 0).then_some(&*id), &100).unwrap()
+    };
     let events = run::<Executor>(&config, None, begin, |event| match event {
         executor::Event::Run(run) => Some(trip.execute_now((), run)),
         _ => None,

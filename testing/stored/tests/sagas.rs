@@ -1,10 +1,13 @@
-//! Two sagas of a script whose calls were stuck, written by `18ace622/write_sagas.rs`, and one in a WAL with the node's id.
+//! Two sagas of a script whose calls were stuck, written by `18ace622/write_sagas.rs`, one in a WAL with the node's id,
+//! and sagas with their callers' ids.
 
 use std::{path::Path, time::Duration};
 
 use quorate_journal::{Folder, Identity, Limits, Output, Runner, Tag};
+use quorate_txn::saga::ResultError;
 use quorate_txn::saga::executor::{
-    Act, Command, Config, Event, Executor, Job, Key, NodeId, NotDone, Plan, RecoverError, Script, Step,
+    Act, Command, Config, Event, Executor, Failure, Job, Key, NodeId, NotDone, Plan, RecoverError, Refusal,
+    Script, Step,
 };
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
@@ -105,4 +108,56 @@ fn first_key(directory: &Path) -> Key {
 fn a_new_directory_does_not_repeat_the_keys_of_a_lost_one() {
     let disks = tempfile::tempdir().unwrap();
     assert_ne!(first_key(&disks.path().join("lost")), first_key(&disks.path().join("new")));
+}
+
+/// The plan of `0ff19e93/write_sagas.rs`.
+fn orders() -> Script<(), String> {
+    let today = |(), _: Job<String>| async { Ok("today".to_owned()) };
+    Script::json("order")
+        .stage([Act::undoable("reserve", today, |(), _| async { Ok(()) })])
+        .stage([Act::pivot("pay", today)])
+}
+
+#[test]
+fn sagas_with_ids_finish_and_keep_their_outcomes() {
+    let script = orders();
+    let start = |id: &str, input: &str| script.begin(Some(id), &input.to_owned()).unwrap();
+    let mut lab = stored::<Executor>("0ff19e93/sagas", &[NODE]);
+    lab.start(NODE, Config::new(NODE, vec![script.plan()])).unwrap();
+    assert_eq!(lab.node(NODE).unwrap().outcome("forgotten"), None);
+
+    // Only the last of these starts begins a saga.
+    lab.submit(NODE, start("paid", "another input"));
+    for id in ["paid", "declined", "large", "cancelled", "open", "forgotten"] {
+        lab.submit(NODE, start(id, id));
+    }
+
+    let mut calls = Vec::new();
+    let mut refusals = Vec::new();
+    while let Some((_, event)) = lab.next_event(Duration::from_secs(1)) {
+        if let Event::Run(run) = event {
+            calls.push(format!("{} {} {}", script.input(&run.input).unwrap(), run.step, run.key.undo));
+            lab.submit(NODE, script.execute_now((), &run));
+        } else if let Event::Rejected { error, .. } = event {
+            refusals.push(error.reason);
+        }
+    }
+    assert_eq!(refusals, [Refusal::IdInUse]);
+    assert_eq!(
+        calls,
+        ["cancelled reserve true", "open pay false", "forgotten reserve false", "forgotten pay false"]
+    );
+
+    for _ in ["before a restart", "after it"] {
+        let outcome = |id| lab.node(NODE).unwrap().outcome(id).unwrap().clone();
+        let result = |id, step| script.result::<String>(&outcome(id).unwrap(), step);
+        assert_eq!(result("paid", "pay").unwrap(), "receipt 17");
+        assert_eq!(result("open", "reserve").unwrap(), "a seat for open");
+        assert_eq!(result("large", "pay"), Err(ResultError::Dropped));
+        assert_eq!(outcome("declined").unwrap_err().to_string(), "step pay failed: the card has expired");
+        assert_eq!(outcome("cancelled"), Err(Failure::Cancelled));
+
+        lab.start(NODE, Config::new(NODE, vec![script.plan()])).unwrap();
+        lab.run(Duration::from_secs(1));
+    }
 }

@@ -36,9 +36,11 @@ mod tests {
     pub(crate) mod overload;
     pub(crate) mod participant_down;
     pub(crate) mod policies;
+    pub(crate) mod saga_ids;
     pub(crate) mod saga_keys;
     pub(crate) mod saga_overload;
     pub(crate) mod saga_restarts;
+    pub(crate) mod saga_retention;
     pub(crate) mod saga_search;
     pub(crate) mod scripts;
     pub(crate) mod stuck;

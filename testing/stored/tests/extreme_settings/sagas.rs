@@ -29,13 +29,17 @@ impl Workload for Cluster {
         trial.vary("running_max", &mut config.running_max);
         trial.vary("sagas_max", &mut config.sagas_max);
         trial.vary("data_bytes_max", &mut config.data_bytes_max);
+        trial.vary("remember_for", &mut config.remember_for);
+        trial.vary("remember_bytes", &mut config.remember_bytes);
+        trial.vary("remembered_max", &mut config.remembered_max);
 
         lab.start(id, config)?;
         Ok(())
     }
 
     fn commands(_: &Self::Machine, number: usize) -> Vec<Command> {
-        vec![Command::Start { id: None, plan: "plan", input: payload(number) }]
+        let id = (number % 2 == 1).then(|| number.to_string().into());
+        vec![Command::Start { id, plan: "plan", input: payload(number) }]
     }
 
     fn is_success(_: NodeId, event: &Event) -> bool {

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_sim::{Invariant, Step, StepKind, Subject, View};
-use quorate_txn::saga::executor::{Event, Executor, SagaId};
+use quorate_txn::saga::executor::{Effect, Event, Executor, Record, SagaId};
 
 use crate::observe::events;
 
@@ -14,6 +14,8 @@ const NAME: &str = "each saga ends in one way";
 #[derive(Debug, Default)]
 pub(super) struct SagasEnd {
     open: BTreeSet<SagaId>,
+    /// The sagas with the caller's id, whose start may be confirmed more than once.
+    with_id: BTreeSet<SagaId>,
     /// For each saga that has ended, whether it has completed or was compensated.
     has_completed: BTreeMap<SagaId, bool>,
     /// The sagas that have ended since the latest start of their node.
@@ -22,6 +24,10 @@ pub(super) struct SagasEnd {
 
 impl SagasEnd {
     fn on_started(&mut self, saga: SagaId) -> Result<(), String> {
+        if self.with_id.contains(&saga) {
+            self.on_call(saga);
+            return Ok(());
+        }
         if self.open.contains(&saga) || self.has_completed.contains_key(&saga) {
             return Err(format!("the id of the new saga {saga} is already in use"));
         }
@@ -70,6 +76,12 @@ impl<S: Subject<Machine = Executor>> Invariant<S> for SagasEnd {
     fn after(&mut self, _: &View<'_, S>, step: &Step<'_, S>) -> Result<(), String> {
         if step.kind == StepKind::Started {
             self.ended_since_start.retain(|saga| saga.node != step.node);
+        }
+
+        for effect in step.effects {
+            if let Effect::Persist { record: Record::BegunAs { number, .. }, .. } = effect {
+                self.with_id.insert(SagaId { node: step.node, number: *number });
+            }
         }
 
         for event in events(step) {

@@ -250,6 +250,8 @@ impl Scripted for Trips {
             with(&|config| config.attempts_max = 0),
             with(&|config| config.running_max = 0),
             with(&|config| config.sagas_max = 0),
+            with(&|config| config.remember_for = Duration::ZERO),
+            with(&|config| config.remembered_max = 0),
         ]
     }
 
@@ -259,6 +261,8 @@ impl Scripted for Trips {
         let retry_after = settings.millis(20);
         let attempts_max = u32::try_from(settings.number(3)).unwrap_or(u32::MAX);
         let [running_max, sagas_max, data_bytes_max] = [3, 20, 10].map(|sensible| settings.size(sensible));
+        let remember_for = settings.millis(300);
+        let [remember_bytes, remembered_max] = [1_000, 5].map(|sensible| settings.size(sensible));
         let plans = super::trips::plans(&Limits::default());
 
         Some(saga::Config {
@@ -270,7 +274,9 @@ impl Scripted for Trips {
             running_max,
             sagas_max,
             data_bytes_max,
-            ..saga::Config::new(id, Vec::new())
+            remember_for,
+            remember_bytes,
+            remembered_max,
         })
     }
 
@@ -348,7 +354,8 @@ impl Scripted for Vms {
     }
 
     fn state_bytes_max(&self, config: &saga::Config) -> Option<usize> {
-        Trips.state_bytes_max(config)
+        let outcomes = config.remembered_max.checked_add(config.sagas_max)?;
+        Trips.state_bytes_max(config)?.checked_add(outcomes.checked_mul(200)?)
     }
 
     fn golden(&self) -> Option<Golden> {
