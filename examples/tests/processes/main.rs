@@ -332,6 +332,7 @@ fn main() -> ExitCode {
         ),
         test("trips::a_trip_stored_with_postcard_is_paid", trips::a_trip_stored_with_postcard_is_paid),
         test("trips::a_trip_stored_with_json_is_paid", trips::a_trip_stored_with_json_is_paid),
+        test("trips::only_the_first_start_is_new", trips::only_the_first_start_is_new),
         test("trips::a_hung_service_raises_an_alert", trips::a_hung_service_raises_an_alert),
         test("trips::no_key_repeats_after_a_lost_directory", trips::no_key_repeats_after_a_lost_directory),
         test("trips::every_trip_of_a_burst_ends", trips::every_trip_of_a_burst_ends),

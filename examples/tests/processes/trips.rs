@@ -1,13 +1,14 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     fs,
-    io::{self, BufRead, BufReader, Write},
-    net::SocketAddr,
+    io::{self, BufRead, BufReader, Read, Write},
+    net::{SocketAddr, TcpStream},
     time::Duration,
 };
 
 use hyper::{Method, Request, StatusCode};
 use quorate_machine::Rng;
+use quorate_service::sagas::Key;
 use quorate_sim::harness::{Process, TIMEOUT, child};
 use tokio::net::TcpListener;
 
@@ -16,16 +17,55 @@ use crate::{stored::copy_stored, trip};
 /// How many trips begin before each kill.
 const TRIPS_PER_KILL: u64 = 8;
 
-/// The arguments are the addresses of the services.
+/// The arguments are `new` or `start`, and the addresses of the services.
 #[tokio::main(flavor = "current_thread")]
-pub(crate) async fn run_orchestrator(addresses: &[&str]) {
-    trip::book_trips([0, 1, 2].map(|nth| addresses[nth].parse().unwrap()), trip::CALL_TIMEOUT).await.unwrap();
+pub(crate) async fn run_orchestrator(arguments: &[&str]) {
+    let services = [1, 2, 3].map(|nth| arguments[nth].parse().unwrap());
+    if let Err(error) = trip::book_trips(services, trip::CALL_TIMEOUT, arguments[0] == "new").await {
+        println!("{error}");
+    }
 }
 
 /// The argument is the address of all three services.
 #[tokio::main(flavor = "current_thread")]
 pub(crate) async fn run_impatient_orchestrator(arguments: &[&str]) {
-    trip::book_trips([arguments[0].parse().unwrap(); 3], Duration::from_millis(200)).await.unwrap();
+    trip::book_trips([arguments[0].parse().unwrap(); 3], Duration::from_millis(200), true).await.unwrap();
+}
+
+/// A request of the orchestrator, to a test that acts as its services.
+struct Call {
+    stream: TcpStream,
+    /// The method and the path.
+    request: String,
+    key: String,
+    body: String,
+}
+
+impl Call {
+    fn accept(service: &std::net::TcpListener) -> Self {
+        loop {
+            let (stream, _) = service.accept().unwrap();
+            stream.set_read_timeout(Some(TIMEOUT)).unwrap();
+            let mut reader = BufReader::new(&stream);
+            let lines = reader.by_ref().lines().map(Result::unwrap);
+            let head: Vec<_> = lines.take_while(|line| !line.is_empty()).collect();
+            // A call that times out can close its connection without a request, and is then retried.
+            let Some(first_line) = head.first() else { continue };
+
+            let header = |name| head.iter().find_map(|line| line.strip_prefix(name)).expect(name);
+            let mut body = vec![0; header("content-length: ").parse().unwrap()];
+            reader.read_exact(&mut body).unwrap();
+
+            let request = first_line.trim_end_matches(" HTTP/1.1").to_owned();
+            let key = header("idempotency-key: ").to_owned();
+            return Self { stream, request, key, body: String::from_utf8(body).unwrap() };
+        }
+    }
+
+    fn respond(mut self, status: StatusCode) {
+        write!(self.stream, "HTTP/1.1 {status}\r\ncontent-length: 0\r\n\r\n").unwrap();
+        io::copy(&mut self.stream, &mut io::sink()).expect("the orchestrator closes the connection");
+    }
 }
 
 pub(crate) fn a_call_that_times_out_closes_its_connection() {
@@ -48,50 +88,56 @@ pub(crate) fn a_service_that_acts_once_per_key_cancels() {
     let folder = tempfile::tempdir().unwrap();
     let service = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let address = service.local_addr().unwrap().to_string();
-    let (orchestrator, _) = Process::server(child("trips").args([&address; 3]).current_dir(&folder));
-    let trip = begin(&orchestrator);
+    let (orchestrator, _) = Process::server(child("trips").arg("new").args([&address; 3]).current_dir(&folder));
+    begin(&orchestrator);
 
     let calls = [("PUT", 0), ("DELETE", 0), ("PUT", 1), ("DELETE", 1), ("PUT", 2)];
-    let expected = calls.map(|(method, step)| format!("{method} /{trip}-{step}"));
     let mut handled = BTreeMap::new();
-    while handled.len() < expected.len() {
-        let (mut call, _) = service.accept().unwrap();
-        call.set_read_timeout(Some(TIMEOUT)).unwrap();
-        let lines = BufReader::new(&call).lines().map(Result::unwrap);
-        let head: Vec<_> = lines.take_while(|line| !line.is_empty()).collect();
-        // A call that times out can close its connection without a request, and is then retried.
-        let Some(first_line) = head.first() else { continue };
-        let request = first_line.trim_end_matches(" HTTP/1.1");
-        let key =
-            head.iter().find_map(|line| line.strip_prefix("idempotency-key: ")).expect("an idempotency key");
+    while handled.len() < calls.len() {
+        let call = Call::accept(&service);
+        let first = handled.entry(call.key.clone()).or_insert_with(|| call.request.clone());
+        assert_eq!(*first, call.request, "the second request would be skipped as a retry of the first");
 
-        let first = handled.entry(key.to_owned()).or_insert_with(|| request.to_owned());
-        assert_eq!(first, request, "the second request would be skipped as a retry of the first");
-
-        let status = if request.ends_with("-2") { StatusCode::CONFLICT } else { StatusCode::OK };
-        write!(call, "HTTP/1.1 {status}\r\ncontent-length: 0\r\n\r\n").unwrap();
-        io::copy(&mut call, &mut io::sink()).expect("the orchestrator closes the connection");
+        let status = if call.request.ends_with("-2") { StatusCode::CONFLICT } else { StatusCode::OK };
+        call.respond(status);
     }
 
+    let saga = handled.keys().next().unwrap().strip_suffix("-0").unwrap();
+    let expected = calls.map(|(method, step)| format!("{method} /{saga}-{step}"));
     assert_eq!(handled.into_values().collect::<Vec<_>>(), expected);
-    assert_eq!(orchestrator.line(), format!("Trip {trip} is not possible."));
+    assert_eq!(orchestrator.line(), "Trip ann is not possible: step payment failed: the service is full.");
 }
 
-/// Begins a trip, and returns its id.
-fn begin(orchestrator: &Process) -> String {
-    let reply = orchestrator.ask("ann");
-    reply.strip_prefix("Trip ").and_then(|rest| rest.strip_suffix(" begins.")).expect(&reply).to_owned()
+fn begin(orchestrator: &Process) {
+    assert_eq!(orchestrator.ask("ann"), "Trip ann begins.");
+}
+
+pub(crate) fn only_the_first_start_is_new() {
+    let folder = tempfile::tempdir().unwrap();
+    let service = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let address = service.local_addr().unwrap().to_string();
+    let greeting = |mode| {
+        let (orchestrator, line) = Process::server(child("trips").arg(mode).args([&address; 3]).current_dir(&folder));
+        orchestrator.finish();
+        line
+    };
+
+    assert!(greeting("start").ends_with("run it with `new`"));
+    assert_eq!(greeting("new"), "Type a traveler's name.");
+    assert!(greeting("new").ends_with("restart it without `new`"));
+    assert_eq!(greeting("start"), "Type a traveler's name.");
 }
 
 pub(crate) fn no_key_repeats_after_a_lost_directory() {
-    let service = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
-    let address = service.local_addr().unwrap().to_string();
-    let first_trip = || {
+    let first_saga = || {
         let folder = tempfile::tempdir().unwrap();
-        let (orchestrator, _) = Process::server(child("trips").args([&address; 3]).current_dir(&folder));
-        begin(&orchestrator)
+        let service = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+        let address = service.local_addr().unwrap().to_string();
+        let (orchestrator, _) = Process::server(child("trips").arg("new").args([&address; 3]).current_dir(&folder));
+        begin(&orchestrator);
+        Call::accept(&service).key.parse::<Key>().unwrap().saga
     };
-    assert_ne!(first_trip(), first_trip());
+    assert_ne!(first_saga(), first_saga());
 }
 
 pub(crate) fn a_hung_service_raises_an_alert() {
@@ -100,8 +146,8 @@ pub(crate) fn a_hung_service_raises_an_alert() {
     let address = service.local_addr().unwrap().to_string();
     let (orchestrator, _) = Process::server(child("impatient trips").arg(address).current_dir(&folder));
 
-    let trip = begin(&orchestrator);
-    orchestrator.wait_for(&format!("The first is {trip}-"));
+    begin(&orchestrator);
+    orchestrator.wait_for("Overdue calls: ");
 }
 
 /// A trip may fail only because a service is full, or has lost all attempts of a call.
@@ -110,9 +156,10 @@ pub(crate) fn every_trip_of_a_burst_ends() {
     let services =
         trip::SERVICES.map(|name| Process::server(child("service").arg(name).current_dir(&folder)));
     let addresses = services.each_ref().map(|(_, address)| address.as_str());
-    let (orchestrator, _) = Process::server(child("trips").args(addresses).current_dir(&folder));
+    let (orchestrator, _) = Process::server(child("trips").arg("new").args(addresses).current_dir(&folder));
 
-    orchestrator.send(["ann"; 1_000].join("\n"));
+    let names: Vec<_> = (0..1_000).map(|nth| format!("traveller-{nth}")).collect();
+    orchestrator.send(names.join("\n"));
     let mut ends = BTreeMap::new();
     let begins_and_ends = orchestrator.lines().filter(|line| line.starts_with("Trip "));
     for line in begins_and_ends.take(2_000) {
@@ -134,12 +181,11 @@ pub(crate) fn a_line_that_is_not_utf8_is_skipped() {
     let folder = tempfile::tempdir().unwrap();
     let service = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let address = service.local_addr().unwrap().to_string();
-    let (orchestrator, _) = Process::server(child("trips").args([&address; 3]).current_dir(&folder));
+    let (orchestrator, _) = Process::server(child("trips").arg("new").args([&address; 3]).current_dir(&folder));
 
     orchestrator.send(b"M\xfcller");
     assert_eq!(orchestrator.line(), "This line is not UTF-8, and is skipped.");
-    let reply = orchestrator.ask("ann");
-    assert!(reply.ends_with("begins."), "{reply}");
+    begin(&orchestrator);
 }
 
 /// The argument is the name of the service. It chooses an address, and prints it.
@@ -152,24 +198,37 @@ pub(crate) async fn run_service(arguments: &[&str]) {
 }
 
 pub(crate) fn a_trip_stored_with_postcard_is_paid() {
-    assert_stored_trip_is_paid("2226cb42/trips");
+    assert_stored_trip_is_paid("2226cb42/trips", "n2733488255-1");
 }
 
 pub(crate) fn a_trip_stored_with_json_is_paid() {
-    assert_stored_trip_is_paid("117ec2b6/trips");
+    assert_stored_trip_is_paid("117ec2b6/trips", "n2752825459-1");
 }
 
-/// The stored trip has its flight and its hotel, which the payment must get.
-fn assert_stored_trip_is_paid(stored: &str) {
+/// The stored trip has its flight and its hotel, which the payment must get, with the key of its earlier attempts.
+fn assert_stored_trip_is_paid(stored: &str, saga: &str) {
     let folder = tempfile::tempdir().unwrap();
     let data = folder.path().join("quorate-data/trips");
     fs::create_dir_all(&data).unwrap();
     copy_stored(stored, &data);
 
-    let (payment, address) = Process::server(child("service").arg("payment").current_dir(&folder));
-    let (orchestrator, _) = Process::server(child("trips").args([&address; 3]).current_dir(&folder));
-    payment.wait_for("for anna flight-1 hotel-1: 200 OK");
-    orchestrator.wait_for("-1 is booked.");
+    let service = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let address = service.local_addr().unwrap().to_string();
+    let start = |mode| Process::server(child("trips").arg(mode).args([&address; 3]).current_dir(&folder)).0;
+
+    let orchestrator = start("new");
+    let payment = Call::accept(&service);
+    assert_eq!(payment.key, format!("{saga}-2"));
+    assert_eq!(payment.body, "anna flight-1 hotel-1");
+    payment.respond(StatusCode::OK);
+    orchestrator.wait_for(&format!("Trip {saga} is booked."));
+    orchestrator.wait_for("Type a traveler's name.");
+    orchestrator.finish();
+
+    let orchestrator = start("start");
+    assert!(orchestrator.line().starts_with("No trip of quorate-data/trips is open"));
+    orchestrator.wait_for("Type a traveler's name.");
+    begin(&orchestrator);
 }
 
 /// Books trips, while the process that does so is killed many times.
@@ -182,13 +241,18 @@ pub(crate) fn every_trip_is_booked_or_undone(kills: u32) {
         acts_once_and_never_after_an_undo(address.parse().unwrap());
     }
 
-    let start = || Process::server(child("trips").args(addresses).current_dir(&folder)).0;
+    let start = |mode| Process::server(child("trips").arg(mode).args(addresses).current_dir(&folder)).0;
+    start("new").finish();
+
     let mut rng = Rng::new(1);
+    let mut names = Vec::new();
     let mut ends = BTreeMap::new();
     for _ in 0..kills {
-        let mut process = start();
-        for nth in 0..TRIPS_PER_KILL {
-            process.send(format!("traveller {nth}"));
+        let mut process = start("start");
+        for _ in 0..TRIPS_PER_KILL {
+            let name = format!("traveller-{}", names.len());
+            process.send(&name);
+            names.push(name);
         }
         // It says that each begins and how it ends.
         for _ in 0..rng.below(2 * TRIPS_PER_KILL) {
@@ -199,9 +263,14 @@ pub(crate) fn every_trip_is_booked_or_undone(kills: u32) {
             read(&line, &mut ends);
         }
     }
-    for line in start().finish() {
+
+    // A name that is typed again gets the outcome of its first trip, if that has begun.
+    let process = start("start");
+    process.send(names.join("\n"));
+    for line in process.finish() {
         read(&line, &mut ends);
     }
+    assert_eq!(ends.values().filter(|end| **end != End::Open).count(), names.len());
 
     let [flights, hotels, payments] = addresses.map(|address| trips_at(address.parse().unwrap()));
     println!(
@@ -211,15 +280,13 @@ pub(crate) fn every_trip_is_booked_or_undone(kills: u32) {
     );
     assert_eq!(flights, hotels);
     assert_eq!(flights, payments);
-    for (trip, end) in ends.iter().filter(|(_, end)| **end != End::Open) {
+    for (trip, end) in &ends {
         assert_eq!(*end == End::Booked, flights.contains(trip), "{trip} has ended: {end:?}");
     }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum End {
-    /// It has begun. If the process was killed before it could say how the trip has ended, this is all that
-    /// is known.
     Open,
     Booked,
     Undone,
@@ -231,11 +298,15 @@ fn read(line: &str, ends: &mut BTreeMap<String, End>) {
     let end = match news {
         "begins." => End::Open,
         "is booked." => End::Booked,
-        "is not possible." => End::Undone,
+        _ if news.starts_with("is not possible: ") => End::Undone,
         _ => panic!("{line}"),
     };
-    let before = ends.insert(trip.to_owned(), end);
-    assert!(before.is_none_or(|before| before == End::Open || before == end), "{before:?}, then {line}");
+
+    let known = ends.entry(trip.to_owned()).or_insert(End::Open);
+    if end != End::Open {
+        assert!(*known == End::Open || *known == end, "{known:?}, then {line}");
+        *known = end;
+    }
 }
 
 fn acts_once_and_never_after_an_undo(service: SocketAddr) {
@@ -248,12 +319,16 @@ fn acts_once_and_never_after_an_undo(service: SocketAddr) {
     }
 }
 
-/// The trips for which a service has a booking.
+/// The travellers for whom a service has a booking. None may have two.
 fn trips_at(service: SocketAddr) -> BTreeSet<String> {
     let list = ask(service, &Method::GET, "/").1;
-    // A line is the path of a step, such as /n1-7-0, and its booking.
-    let paths = list.lines().filter_map(|line| line.strip_prefix('/')?.split(' ').next());
-    paths.filter_map(|path| Some(path.rsplit_once('-')?.0.to_owned())).collect()
+    let mut names = BTreeSet::new();
+    for line in list.lines() {
+        // A line has a path, a booking, the word "for" and the name.
+        let name = line.split(' ').nth(3).expect(line);
+        assert!(names.insert(name.to_owned()), "{name} has two bookings");
+    }
+    names
 }
 
 /// Sends a request again until there is an answer.
