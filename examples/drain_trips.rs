@@ -39,7 +39,8 @@ pub(super) async fn drain(services: Services, call_timeout: Duration) -> Result<
     // The directory's node id is part of its idempotency keys.
     let scripts = [with_steps(Script::postcard("trip")), with_steps(Script::json("trip-2"))];
     let plans = scripts.iter().map(Script::plan).collect();
-    let sagas = saga::Config { call_timeout, retry_after: RETRY_AFTER, ..saga::Config::new(identity.node, plans) };
+    let sagas =
+        saga::Config { call_timeout, retry_after: RETRY_AFTER, ..saga::Config::new(identity.node, plans) };
 
     let (sender, events) = mpsc::unbounded_channel();
     let config = Config { identity, data: DATA.into(), peers: BTreeMap::new(), limits: Limits::default() };

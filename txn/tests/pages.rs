@@ -1,6 +1,10 @@
 //! Tests of the recipes in the saga guide.
 #![allow(clippy::wildcard_enum_match_arm, reason = "the recipes need no other events")]
-#![allow(clippy::disallowed_types, clippy::unwrap_used, reason = "steps read the clock and share a mutex")]
+#![allow(
+    clippy::disallowed_types,
+    clippy::unwrap_used,
+    reason = "steps read the clock, and a test fails by panicking"
+)]
 
 mod approval;
 

@@ -88,7 +88,8 @@ pub(crate) fn a_service_that_acts_once_per_key_cancels() {
     let folder = tempfile::tempdir().unwrap();
     let service = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let address = service.local_addr().unwrap().to_string();
-    let (orchestrator, _) = Process::server(child("trips").arg("new").args([&address; 3]).current_dir(&folder));
+    let (orchestrator, _) =
+        Process::server(child("trips").arg("new").args([&address; 3]).current_dir(&folder));
     begin(&orchestrator);
 
     let calls = [("PUT", 0), ("DELETE", 0), ("PUT", 1), ("DELETE", 1), ("PUT", 2)];
@@ -117,7 +118,8 @@ pub(crate) fn only_the_first_start_is_new() {
     let service = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let address = service.local_addr().unwrap().to_string();
     let greeting = |mode| {
-        let (orchestrator, line) = Process::server(child("trips").arg(mode).args([&address; 3]).current_dir(&folder));
+        let (orchestrator, line) =
+            Process::server(child("trips").arg(mode).args([&address; 3]).current_dir(&folder));
         orchestrator.finish();
         line
     };
@@ -133,7 +135,8 @@ pub(crate) fn no_key_repeats_after_a_lost_directory() {
         let folder = tempfile::tempdir().unwrap();
         let service = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
         let address = service.local_addr().unwrap().to_string();
-        let (orchestrator, _) = Process::server(child("trips").arg("new").args([&address; 3]).current_dir(&folder));
+        let (orchestrator, _) =
+            Process::server(child("trips").arg("new").args([&address; 3]).current_dir(&folder));
         begin(&orchestrator);
         Call::accept(&service).key.parse::<Key>().unwrap().saga
     };
@@ -181,7 +184,8 @@ pub(crate) fn a_line_that_is_not_utf8_is_skipped() {
     let folder = tempfile::tempdir().unwrap();
     let service = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let address = service.local_addr().unwrap().to_string();
-    let (orchestrator, _) = Process::server(child("trips").arg("new").args([&address; 3]).current_dir(&folder));
+    let (orchestrator, _) =
+        Process::server(child("trips").arg("new").args([&address; 3]).current_dir(&folder));
 
     orchestrator.send(b"M\xfcller");
     assert_eq!(orchestrator.line(), "This line is not UTF-8, and is skipped.");
