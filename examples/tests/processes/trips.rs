@@ -231,7 +231,7 @@ fn assert_stored_trip_is_paid(stored: &str, saga: &str) {
 
     let orchestrator = start("start");
     assert!(orchestrator.line().starts_with("No trip of quorate-data/trips is open"));
-    orchestrator.wait_for("Type a traveler's name.");
+    assert_eq!(orchestrator.line(), "Type a traveler's name.");
     begin(&orchestrator);
 }
 
