@@ -7,7 +7,7 @@ mod digest;
 mod leaves;
 
 pub use self::{
-    digest::{DigestError, digest, hash, readable_digest, shape},
+    digest::{DigestError, Summary, digest, hash, shape, summarize},
     leaves::{Leaf, Leaves},
 };
 

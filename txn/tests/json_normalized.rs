@@ -94,6 +94,7 @@ pub(crate) fn a_conversion_may_change_only_strings() {
     fn from_seconds<'de, D: Deserializer<'de>>(from: D) -> Result<u64, D::Error> {
         Ok(u64::deserialize(from)? * 1_000)
     }
+    #[expect(clippy::trivially_copy_pass_by_ref, reason = "serde passes a reference")]
     fn to_seconds<S: Serializer>(millis: &u64, to: S) -> Result<S::Ok, S::Error> {
         to.serialize_u64(millis / 1_000)
     }

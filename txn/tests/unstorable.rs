@@ -26,10 +26,12 @@ fn attempt(driver: &mut Driver, script: &Script<(), ()>) -> Option<String> {
     let before = driver.events.len();
     assert_eq!(driver.submit(command), None);
     driver.sync();
-    driver.events[before..].iter().find_map(|event| match event {
-        Event::Retrying { error, .. } => Some(error.clone()),
-        _ => None,
-    })
+    for event in &driver.events[before..] {
+        if let Event::Retrying { error, .. } = event {
+            return Some(error.clone());
+        }
+    }
+    None
 }
 
 fn stuck_events(driver: &Driver) -> usize {

@@ -8,6 +8,7 @@
 //! The methods that are not generic have `#[inline]`, because the caller's crate calls them for each element.
 
 use core::{
+    cell::Cell,
     fmt::Display,
     hash::{BuildHasher, Hash},
 };
@@ -26,15 +27,23 @@ type Name = &'static str;
 /// # Errors
 /// If it has more levels, or cannot be serialized.
 pub fn digest<T: Serialize + ?Sized>(value: &T, depth_max: usize) -> Result<u64> {
-    value.serialize(Digest { levels_left: depth_max, mode: Mode::Compact })
+    summarize(value, depth_max).digest
 }
 
-/// Like [`digest`], but of the human-readable form. The two are equal unless a part of the value has both forms.
-///
-/// # Errors
-/// If the value has more levels, or cannot be serialized.
-pub fn readable_digest<T: Serialize + ?Sized>(value: &T, depth_max: usize) -> Result<u64> {
-    value.serialize(Digest { levels_left: depth_max, mode: Mode::Readable })
+/// A [`digest`], and whether it covers all that a value can write.
+#[derive(Clone, Copy, Debug)]
+pub struct Summary {
+    /// The digest of the compact form.
+    pub digest: Result<u64>,
+    /// Whether a part of the value has asked if the format is human-readable.
+    pub has_two_forms: bool,
+}
+
+/// The [`Summary`] of a value that has at most `depth_max` levels.
+pub fn summarize<T: Serialize + ?Sized>(value: &T, depth_max: usize) -> Summary {
+    let pass = Pass::default();
+    let digest = value.serialize(Digest { levels_left: depth_max, pass: &pass });
+    Summary { digest, has_two_forms: pass.has_two_forms.get() }
 }
 
 /// Like [`digest`], but all strings are alike, and so are both zeros of a float.
@@ -42,7 +51,8 @@ pub fn readable_digest<T: Serialize + ?Sized>(value: &T, depth_max: usize) -> Re
 /// # Errors
 /// If the value has more levels, or cannot be serialized.
 pub fn shape<T: Serialize + ?Sized>(value: &T, depth_max: usize) -> Result<u64> {
-    value.serialize(Digest { levels_left: depth_max, mode: Mode::Shape })
+    let pass = Pass { is_shape: true, ..Pass::default() };
+    value.serialize(Digest { levels_left: depth_max, pass: &pass })
 }
 
 /// Why a value has no digest.
@@ -69,32 +79,32 @@ pub fn hash(value: impl Hash) -> u64 {
 }
 
 #[derive(Clone, Copy)]
-struct Digest {
+struct Digest<'a> {
     levels_left: usize,
-    mode: Mode,
+    pass: &'a Pass,
 }
 
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Mode {
-    Compact,
-    Readable,
-    Shape,
+/// What all levels of a value share.
+#[derive(Default)]
+struct Pass {
+    is_shape: bool,
+    has_two_forms: Cell<bool>,
 }
 
 /// A value with fields or elements.
-struct Compound {
+struct Compound<'a> {
     /// Computes their digests.
-    inner: Digest,
+    inner: Digest<'a>,
     /// The digest of those so far.
     state: u64,
     /// The digest of the key whose value comes next.
     key: u64,
 }
 
-impl Digest {
+impl<'a> Digest<'a> {
     /// Begins a value that has others within it.
     #[inline]
-    fn open(self, head: impl Hash) -> Result<Compound> {
+    fn open(self, head: impl Hash) -> Result<Compound<'a>> {
         Ok(Compound { inner: self.descend()?, state: hash(head), key: 0 })
     }
 
@@ -109,11 +119,16 @@ impl Digest {
     }
 }
 
-impl Compound {
-    #[inline]
+impl Compound<'_> {
+    #[inline(always)]
+    #[expect(clippy::inline_always, reason = "the compiler then computes the hash of the name")]
     fn add_field<T: Serialize + ?Sized>(&mut self, name: &str, value: &T) -> Result<()> {
-        // The compiler computes the hash of the name.
-        self.state = hash((self.state ^ hash(name), value.serialize(self.inner)?));
+        self.add_member(hash(name), value)
+    }
+
+    #[inline]
+    fn add_member<T: Serialize + ?Sized>(&mut self, name: u64, value: &T) -> Result<()> {
+        self.state = hash((self.state ^ name, value.serialize(self.inner)?));
         Ok(())
     }
 
@@ -130,7 +145,7 @@ macro_rules! primitives {
         #[inline]
         fn $method(self, $($name: $type),*) -> Result<u64> {
             let number: u8 = $number;
-            $(if self.mode == Mode::Shape {
+            $(if self.pass.is_shape {
                 return Ok(hash((number, $shape)));
             })?
             Ok(hash((number, $hashed)))
@@ -138,16 +153,16 @@ macro_rules! primitives {
     )*};
 }
 
-impl Serializer for Digest {
+impl<'a> Serializer for Digest<'a> {
     type Ok = u64;
     type Error = DigestError;
-    type SerializeSeq = Compound;
-    type SerializeTuple = Compound;
-    type SerializeTupleStruct = Compound;
-    type SerializeTupleVariant = Compound;
-    type SerializeMap = Compound;
-    type SerializeStruct = Compound;
-    type SerializeStructVariant = Compound;
+    type SerializeSeq = Compound<'a>;
+    type SerializeTuple = Compound<'a>;
+    type SerializeTupleStruct = Compound<'a>;
+    type SerializeTupleVariant = Compound<'a>;
+    type SerializeMap = Compound<'a>;
+    type SerializeStruct = Compound<'a>;
+    type SerializeStructVariant = Compound<'a>;
 
     primitives! {
         0 serialize_u8(value: u8) = value;
@@ -191,56 +206,57 @@ impl Serializer for Digest {
     }
 
     #[inline]
-    fn serialize_seq(self, _: Option<usize>) -> Result<Compound> {
+    fn serialize_seq(self, _: Option<usize>) -> Result<Compound<'a>> {
         self.open("[]")
     }
 
     #[inline]
-    fn serialize_map(self, _: Option<usize>) -> Result<Compound> {
+    fn serialize_map(self, _: Option<usize>) -> Result<Compound<'a>> {
         self.open("{}")
     }
 
     #[inline]
-    fn serialize_tuple(self, _: usize) -> Result<Compound> {
+    fn serialize_tuple(self, _: usize) -> Result<Compound<'a>> {
         self.open("()")
     }
 
     #[inline]
-    fn serialize_tuple_struct(self, name: Name, _: usize) -> Result<Compound> {
+    fn serialize_tuple_struct(self, name: Name, _: usize) -> Result<Compound<'a>> {
         self.open(name)
     }
 
     #[inline]
-    fn serialize_struct(self, name: Name, _: usize) -> Result<Compound> {
+    fn serialize_struct(self, name: Name, _: usize) -> Result<Compound<'a>> {
         self.open(name)
     }
 
     /// As in JSON, the variant is one level, and its fields are another.
     #[inline]
-    fn serialize_tuple_variant(self, name: Name, variant: u32, _: Name, _: usize) -> Result<Compound> {
+    fn serialize_tuple_variant(self, name: Name, variant: u32, _: Name, _: usize) -> Result<Compound<'a>> {
         self.descend()?.open((name, variant))
     }
 
     #[inline]
-    fn serialize_struct_variant(self, name: Name, variant: u32, _: Name, _: usize) -> Result<Compound> {
+    fn serialize_struct_variant(self, name: Name, variant: u32, _: Name, _: usize) -> Result<Compound<'a>> {
         self.descend()?.open((name, variant))
     }
 
     /// postcard stores the compact form of a value. For JSON, it also reveals what the form for people omits.
     #[inline]
     fn is_human_readable(&self) -> bool {
-        self.mode == Mode::Readable
+        self.pass.has_two_forms.set(true);
+        false
     }
 }
 
 /// Implements the traits of compound values, which differ in the method that adds a field or an element.
 macro_rules! compounds {
     ($($trait:ident::$method:ident($($name:ident)?) = $add:ident($($argument:expr)?);)*) => {$(
-        impl ser::$trait for Compound {
+        impl ser::$trait for Compound<'_> {
             type Ok = u64;
             type Error = DigestError;
 
-            #[inline]
+            #[inline(always)]
             fn $method<T: Serialize + ?Sized>(&mut self, $($name: Name,)? value: &T) -> Result<()> {
                 self.$add($($argument,)? value)
             }
@@ -262,7 +278,7 @@ compounds! {
     SerializeStructVariant::serialize_field(name) = add_field(name);
 }
 
-impl ser::SerializeMap for Compound {
+impl ser::SerializeMap for Compound<'_> {
     type Ok = u64;
     type Error = DigestError;
 
