@@ -406,13 +406,12 @@ impl Open {
             // Recovery treats `End::Failed` as the reason for the compensation, and the saga already has one.
             (false, Kind::Undoable, Report::Failed(_)) if self.failure.is_some() => End::Undone,
             (false, Kind::Undoable | Kind::Pivot, Report::Failed(_)) => End::Failed,
-            (false, Kind::Undoable, Report::Unknown(_) | Report::Unstorable(_)) if is_wait_over => {
+            // From here on, the outcome of a compensable step is unknown.
+            (false, Kind::Undoable, _) if is_wait_over => {
                 self.call_after_wait(step, shared);
                 return;
             }
-            (false, Kind::Undoable, Report::Unknown(_) | Report::Unstorable(_)) if is_last_attempt => {
-                End::Unknown
-            }
+            (false, Kind::Undoable, _) if is_last_attempt => End::Unknown,
             _ => {
                 self.retry(step, report, shared, out);
                 return;
