@@ -26,7 +26,7 @@ impl WallClock {
     }
 
     /// How long ago a saga has ended. If a wrong clock puts that into the future, it has ended before this start.
-    const fn age(self, saga: &Remembered, now: Time) -> Duration {
+    fn age(self, saga: &Remembered, now: Time) -> Duration {
         match self.at(now).checked_sub(saga.ended_at) {
             Some(nanos) => Duration::from_nanos(nanos),
             None => now.since(self.started),
