@@ -155,6 +155,32 @@ pub(crate) fn any_field_may_get_an_alias() {
 }
 
 #[test]
+fn an_alias_may_be_beside_raw_text_and_integer_keys() {
+    #[derive(Clone, Debug, Serialize, Deserialize)]
+    struct Raw(Box<serde_json::value::RawValue>);
+    impl PartialEq for Raw {
+        fn eq(&self, other: &Self) -> bool {
+            self.0.get() == other.0.get()
+        }
+    }
+
+    let stored = json!([{ "a": [1] }, { "1": 5 }, null, { "old": 2 }]);
+    assert_eq!(deploy::<(Raw, BTreeMap<u32, u32>, (), Aliased<u32>)>(&stored), Ok(()));
+}
+
+#[test]
+pub(crate) fn a_default_does_not_replace_a_string_of_the_same_characters() {
+    fn room() -> String {
+        "21".into()
+    }
+    types! {
+        struct Stay { #[serde(skip_deserializing, default = "room")] room: String }
+    }
+
+    assert_lost::<Stay>(&json!({ "room": "12" }), "room");
+}
+
+#[test]
 pub(crate) fn the_fallback_variant_may_be_renamed() {
     types! {
         enum Renamed { Card, #[serde(other, alias = "Unknown")] Other }

@@ -203,12 +203,26 @@ fn a_node_restarts_from_a_set_that_is_joined_into_a_string() {
         true
     }
 
+    types! {
+        /// Its `label` is derived from its `scopes`.
+        #[serde(from = "Granted")] struct Grant { scopes: BTreeSet<String>, label: Scopes }
+        struct Granted { scopes: BTreeSet<String> }
+    }
+    impl From<Granted> for Grant {
+        fn from(Granted { scopes }: Granted) -> Self {
+            let label = Scopes::from(Vec::from_iter(scopes.clone()).join(" "));
+            Self { scopes, label }
+        }
+    }
+
     let scopes = Scopes(vec!["read".into(), "write".into()]);
     for orders in (0..1_024).step_by(2) {
         ORDERS.store(orders, Ordering::Relaxed);
         assert!(restarts(&scopes));
         ORDERS.store(orders, Ordering::Relaxed);
         assert!(restarts(&Tagged::Held { value: scopes.clone() }));
+        ORDERS.store(orders, Ordering::Relaxed);
+        assert!(restarts(&Grant { scopes: scopes.0.iter().cloned().collect(), label: scopes.clone() }));
     }
 }
 

@@ -96,7 +96,7 @@ impl Probe {
 
 /// A hash of the values of each name. It ignores the order of collections, and of the bytes of a string, because that can be a
 /// joined `HashSet`.
-fn outline(text: &str) -> BTreeMap<u64, u64> {
+pub(super) fn outline(text: &str) -> BTreeMap<u64, u64> {
     let mut sums = BTreeMap::<u64, u64>::new();
     let Ok(root) = Node::parse(text) else { return sums };
     for node in root.all() {
