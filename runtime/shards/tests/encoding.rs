@@ -309,6 +309,7 @@ const FORGETS_RAW_BYTES: u8 = 4;
 const FORGETS_A_VALUE: u8 = 5;
 const NEVER_RESTORES: u8 = 6;
 const STARTS_WITH_SOME_NONE: u8 = 7;
+const STARTS_WITH_SOME_NONE_BY_POSITION: u8 = 8;
 
 /// One sum for all keys.
 #[derive(Clone, Serialize, Deserialize)]
@@ -321,7 +322,7 @@ impl<const KIND: u8> Default for Counter<KIND> {
     fn default() -> Self {
         Self {
             sum: if KIND == STARTS_AT_100 { 100 } else { 0 },
-            nested: (KIND == STARTS_WITH_SOME_NONE).then_some(None),
+            nested: matches!(KIND, STARTS_WITH_SOME_NONE | STARTS_WITH_SOME_NONE_BY_POSITION).then_some(None),
         }
     }
 }
@@ -330,8 +331,10 @@ impl<const KIND: u8> StateMachine for Counter<KIND> {
     type Command = (u64, i64);
     type Reply = i64;
 
-    const ENCODING: Encoding =
-        if KIND == HAS_SOME_NONE_BY_POSITION { Encoding::Positions } else { Encoding::Names };
+    const ENCODING: Encoding = match KIND {
+        HAS_SOME_NONE_BY_POSITION | STARTS_WITH_SOME_NONE_BY_POSITION => Encoding::Positions,
+        _ => Encoding::Names,
+    };
 
     fn apply(&mut self, (_, amount): (u64, i64)) -> i64 {
         if matches!(KIND, HAS_SOME_NONE | HAS_SOME_NONE_BY_POSITION) {
@@ -418,4 +421,17 @@ fn a_new_node_does_not_start_if_names_cannot_store_the_initial_state() {
     let config = cluster.config::<Counter<STARTS_WITH_SOME_NONE>>(1);
     let result = cluster.lab.start(NodeId(1), config);
     assert!(matches!(result, Err(RecoverError::State(_))), "{result:?}");
+}
+
+#[test]
+fn a_node_joins_a_cluster_with_positions_although_names_cannot_store_the_initial_state() {
+    let mut cluster = cluster_of::<Counter<STARTS_WITH_SOME_NONE_BY_POSITION>>(1);
+    restart::<Counter<STARTS_WITH_SOME_NONE>>(&mut cluster, [1]);
+    assert_eq!(cluster.write(1, 1, 5), Ok(5));
+
+    cluster.call(1, Command::add(NodeId(2), "")).unwrap();
+    restart::<Counter<STARTS_WITH_SOME_NONE>>(&mut cluster, [2]);
+    cluster.settle(1);
+    assert_eq!(cluster.write(2, 1, 1), Ok(6));
+    assert_eq!(take_broken(&mut cluster), [""; 0]);
 }
