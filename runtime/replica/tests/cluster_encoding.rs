@@ -2,16 +2,18 @@
 
 use std::time::Duration;
 
-use quorate_machine::{Durable as _, NodeId, Seed};
+use quorate_machine::{Durable as _, NodeId, Seed, Time};
 use quorate_quorum::Voters;
 use quorate_raft::{Image, Index, LogId, RaftNode, Term};
 use quorate_replica::{
     Change, Command, Config, Encoding, Event, Failure, RaftConfig, SnapshotReader, SnapshotWriter,
     StateMachine, Unreadable,
     checks::{encoding_of_snapshot, first_records, write_state_as},
+    detached::Detached,
 };
+use serde::{Deserialize, Serialize};
 
-use crate::lab::{EntryKind, Lab, TextLab, Texts, config, founded, kind_of};
+use crate::lab::{EntryKind, Lab, ReadNumber, TextLab, Texts, config, founded, kind_of};
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -101,41 +103,85 @@ pub(crate) fn writes_that_wait_for_the_encoding_are_limited_and_have_no_effect()
     assert_eq!(failures_within(&mut lab, SECOND * 3), [Failure::NoLeader; 11]);
 }
 
-/// The same state machine, which asks for positions.
+/// Only names can store this.
+#[derive(Serialize, Deserialize)]
+#[serde(tag = "type")]
+enum Note {
+    Text { text: String },
+}
+
 #[derive(Default)]
-struct ByPosition(Texts);
+struct Notes<const HAS_POSITIONS: bool>(Vec<Note>);
 
-impl StateMachine for ByPosition {
+type WithNames = Notes<false>;
+type ByPosition = Notes<true>;
+
+impl<const HAS_POSITIONS: bool> StateMachine for Notes<HAS_POSITIONS> {
     type Command = String;
-    type Reply = u64;
-    const ENCODING: Encoding = Encoding::Positions;
+    type Reply = usize;
+    const ENCODING: Encoding = if HAS_POSITIONS { Encoding::Positions } else { Encoding::Names };
 
-    fn apply(&mut self, text: String) -> u64 {
-        self.0.apply(text)
+    fn apply(&mut self, text: String) -> usize {
+        if !text.is_empty() {
+            self.0.push(Note::Text { text });
+        }
+        self.0.len()
     }
 
     fn snapshot(&mut self, to: &mut SnapshotWriter) {
-        self.0.snapshot(to);
+        to.write(&self.0);
     }
 
     fn restore(&mut self, from: &mut SnapshotReader<'_>) -> Result<(), Unreadable> {
-        self.0.restore(from)
+        from.read_into(&mut self.0)
     }
 }
 
-/// Otherwise it would seem safe to change a type.
+fn starts_with_positions(disk: &Image) -> bool {
+    type Node = Detached<WithNames, ReadNumber<WithNames>>;
+    let node = Node::recover(config(), disk.clone(), Seed::from_parts(1, 9), Time::ZERO).unwrap();
+    node.started_with_positions()
+}
+
+/// With positions, the node would stop at each snapshot, whichever program it runs.
 #[test]
-fn a_cluster_that_has_stored_a_value_by_position_does_not_return_to_names() {
-    let mut node = Lab::start(config(), Texts::default());
-    node.write("ann".into());
-    node.submit(Command::Compact);
+fn a_node_returns_to_names_after_commands_by_position_and_reports_those() {
+    for (has_snapshot, commands) in [(true, 1), (true, 2), (false, 2)] {
+        let mut node = Lab::start(config(), WithNames::default());
+        node.write("ann".into());
+        if has_snapshot {
+            node.submit(Command::Compact);
+        }
+        assert!(!starts_with_positions(node.disk()));
+
+        let mut node = node.restart(config(), ByPosition::default());
+        for _ in 0..commands {
+            node.write("ben".into());
+        }
+        assert!(starts_with_positions(node.disk()));
+
+        let mut node = node.restart(config(), WithNames::default());
+        assert_eq!(node.write("cleo".into()), commands + 2);
+        node.submit(Command::Compact);
+
+        let disk = node.disk();
+        let snapshot = disk.snapshot.as_ref().unwrap();
+        assert_eq!(snapshot.last.index, disk.last());
+        assert_eq!(encoding_of_snapshot(snapshot.parts()), Encoding::Names);
+    }
+}
+
+#[test]
+fn a_node_with_a_snapshot_by_position_does_not_return_to_names() {
+    let mut node = Lab::start(config(), WithNames::default());
+    node.write(String::new());
 
     let mut node = node.restart(config(), ByPosition::default());
-    node.write("ben".into());
-    node.write("cleo".into());
-
-    let mut node = node.restart(config(), Texts::default());
     node.replay().unwrap();
-    assert_eq!(node.write("dan".into()), 4);
+    node.submit(Command::Compact);
+
+    let mut node = node.restart(config(), WithNames::default());
+    node.write(String::new());
     assert_eq!(kinds_on(node.disk()).last(), Some(&EntryKind::Positions));
+    assert!(starts_with_positions(node.disk()));
 }
