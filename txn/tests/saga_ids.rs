@@ -154,6 +154,9 @@ pub(crate) fn a_reason_without_the_record_that_follows_it_does_not_count() {
     let reason = driver.wal.iter().position(|record| matches!(record, Record::Reason { .. })).unwrap();
 
     let mut restarted = Driver::recover(trip(), driver.wal[..=reason].to_vec()).unwrap();
+    let mut checkpoint = Vec::new();
+    restarted.node.machine().checkpoint(&mut |record| checkpoint.push(record));
+    assert_eq!(checkpoint, restarted.wal, "a checkpoint must give the same image");
     assert_eq!(restarted.finish(succeed).err(), None);
 }
 

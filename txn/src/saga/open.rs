@@ -1,6 +1,6 @@
 //! The state of one open saga, and its forward execution.
 
-use alloc::{collections::VecDeque, string::String, sync::Arc, vec::Vec};
+use alloc::{boxed::Box, collections::VecDeque, string::String, sync::Arc, vec::Vec};
 use core::ops::Range;
 
 use bytes::Bytes;
@@ -34,6 +34,9 @@ pub(super) struct Open {
     pub(super) failure: Option<Failure>,
     /// That record is durable.
     pub(super) is_compensating: bool,
+    /// A recorded reason that does not count, because a crash has lost the record that follows it. A checkpoint keeps it,
+    /// so that it gives the same image as the WAL.
+    pub(super) void_reason: Option<Box<Failure>>,
     /// The step that a cancellation has recorded as unknown while it was running.
     pub(super) recorded_unknown: Option<usize>,
     /// The number of its entries in the queues of the slots, even those whose call has ended meanwhile.
@@ -116,6 +119,7 @@ impl Open {
             outstanding: 0,
             failure: None,
             is_compensating: false,
+            void_reason: None,
             recorded_unknown: None,
             queued: 0,
             due: Aside::new(None),
@@ -146,7 +150,8 @@ impl Open {
     /// The record of its failure. A saga without an id has none, because 0.1.13 could not read it.
     fn reason(&self) -> Option<Record> {
         self.id.as_ref()?;
-        Some(Record::Reason { number: self.name.number, failure: self.failure.clone()? })
+        let failure = self.failure.as_ref().or(self.void_reason.as_deref())?;
+        Some(Record::Reason { number: self.name.number, failure: failure.clone() })
     }
 
     /// Whether its first record is durable. Before that, a crash can give its number to another saga.

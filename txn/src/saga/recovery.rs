@@ -1,6 +1,6 @@
 //! Rebuilds an open saga from its records, and resumes it.
 
-use alloc::{collections::BTreeSet, string::String, sync::Arc, vec::Vec};
+use alloc::{boxed::Box, collections::BTreeSet, string::String, sync::Arc, vec::Vec};
 
 use quorate_machine::OutboxOf;
 
@@ -38,7 +38,11 @@ impl Open {
         steps.resize_with(range.end.max(steps.len()), Progress::default);
         let outstanding = steps[range].iter().filter(|step| step.end == End::Open).count();
 
-        let saga = Self::new(name, kept.id, compiled, kept.input);
+        let mut saga = Self::new(name, kept.id, compiled, kept.input);
+        if !is_compensating {
+            saga.void_reason = kept.failure.clone().map(Box::new);
+        }
+
         let failure = match (kept.failure, failed) {
             // A crash can keep a reason, and lose the record that follows it.
             _ if !is_compensating => None,
