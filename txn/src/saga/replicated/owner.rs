@@ -88,7 +88,7 @@ impl Owner {
         }
 
         for request in requests.into_iter().skip(self.unconfirmed_answers) {
-            if self.is_backlogged() {
+            if self.is_backlogged() || self.must_wait(&request) {
                 return;
             }
             self.answer(now, request, actions);
@@ -123,6 +123,14 @@ impl Owner {
 
     const fn is_backlogged(&self) -> bool {
         self.unconfirmed_bytes >= self.batch_bytes
+    }
+
+    /// The executor cancels a saga only once its start is durable. Until then, it would say that the saga does not exist.
+    fn must_wait(&self, request: &Request) -> bool {
+        if request.operation != Operation::Cancel {
+            return false;
+        }
+        self.open_saga(&request.id, Refusal::TooLate).is_ok_and(|saga| !saga.has_started())
     }
 
     fn push(&mut self, change: Change, ticket: Option<Ticket>) {
@@ -163,7 +171,7 @@ impl Owner {
                 }
                 Effect::Emit(Event::Rejected { error, .. }) => answer = error.reason.into(),
                 other @ (Effect::Persist { .. } | Effect::Emit(_) | Effect::Send { .. }) => {
-                    others.push(other)
+                    others.push(other);
                 }
             }
         }

@@ -44,8 +44,8 @@ pub struct Runner {
     timer: Option<Time>,
     /// The latest term in which this node has claimed the log as the leader.
     claimed_in: Option<u64>,
-    /// The open sagas did not fit the plans at the latest claim, so the other nodes go first.
-    has_failed: bool,
+    /// How many sagas had ended when an open one did not fit the plans. Until that can have ended, the other nodes go first.
+    failed_at: Option<u64>,
 }
 
 #[derive(Clone, Debug)]
@@ -120,7 +120,7 @@ impl Runner {
             stalled_since: None,
             timer: None,
             claimed_in: None,
-            has_failed: false,
+            failed_at: None,
         })
     }
 
@@ -160,9 +160,10 @@ impl Runner {
 
         if let (Phase::Claiming { .. }, Some(sagas)) = (&self.phase, view.sagas.take()) {
             self.take_over(now, standing, sagas, &mut actions);
+            self.failed_at = if self.is_owner() { None } else { Some(view.ended_count) };
         }
         if matches!(self.phase, Phase::Watching) {
-            self.claim_if_due(now, standing, view.open_count);
+            self.claim_if_due(now, standing, &view);
         }
 
         let entry = match &mut self.phase {
@@ -223,13 +224,14 @@ impl Runner {
 
     /// A leader claims the log once per term, so that it does not keep fencing a node that can run what it cannot. Any
     /// other claim fails if the owner has appended something after all, so a node that only lags disturbs nothing.
-    fn claim_if_due(&mut self, now: Time, standing: Standing, open_count: usize) {
+    fn claim_if_due(&mut self, now: Time, standing: Standing, view: &View) {
         // Until the first request, nothing is written that an earlier version of the program could not read.
         let Some(stalled_since) = self.stalled_since else { return };
 
-        let recovery = RECOVERY_PER_SAGA.saturating_mul(u32::try_from(open_count).unwrap_or(u32::MAX));
+        let recovery = RECOVERY_PER_SAGA.saturating_mul(u32::try_from(view.open_count).unwrap_or(u32::MAX));
         let timeout = self.limits.owner_timeout.saturating_add(recovery);
-        let timeout = if self.has_failed { timeout.saturating_mul(2) } else { timeout };
+        let has_failed = self.failed_at == Some(view.ended_count);
+        let timeout = if has_failed { timeout.saturating_mul(2) } else { timeout };
         let due = stalled_since + timeout;
 
         let is_new_leader = matches!(standing, Standing::Leader { term } if self.claimed_in != Some(term));
@@ -253,10 +255,8 @@ impl Runner {
 
         let config = Config { id: owner, ..self.config.clone() };
         let seed = Seed::from_parts(self.rng.draw(), self.wall_clock.at(now));
-        let recovered = sagas.into_executor(config, &seed, now);
-        self.has_failed = recovered.is_err();
 
-        match recovered {
+        match sagas.into_executor(config, &seed, now) {
             Ok(executor) => {
                 let mut owner = Owner::new(executor, self.position, self.limits.data_bytes_max());
                 actions.push(Action::TookOver(Ok(())));

@@ -26,6 +26,7 @@ pub struct Query {
 pub struct View {
     pub(super) position: Position,
     pub(super) open_count: usize,
+    pub(super) ended_count: u64,
     pub(super) has_requests: bool,
     /// The oldest requests that wait, if the runner owns the log.
     pub(super) requests: Vec<Request>,
@@ -40,6 +41,7 @@ impl Log {
         let mut view = View {
             position: self.position,
             open_count: self.image.sagas.len(),
+            ended_count: self.ended_count,
             has_requests: !waiting.is_empty(),
             requests: Vec::new(),
             sagas: None,
