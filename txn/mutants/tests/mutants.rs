@@ -18,6 +18,7 @@ mod tests {
     pub(crate) mod deployments;
     pub(crate) mod driver;
     pub(crate) mod expiry;
+    pub(crate) mod failover;
     pub(crate) mod generated;
     pub(crate) mod give_up_search;
     pub(crate) mod idempotency;
@@ -39,11 +40,13 @@ mod tests {
     pub(crate) mod saga_ids;
     pub(crate) mod saga_keys;
     pub(crate) mod saga_overload;
+    pub(crate) mod saga_requests;
     pub(crate) mod saga_restarts;
     pub(crate) mod saga_retention;
     pub(crate) mod saga_search;
     pub(crate) mod scripts;
     pub(crate) mod stuck;
+    pub(crate) mod takeovers;
     pub(crate) mod termination;
     pub(crate) mod three_phase;
     pub(crate) mod timeouts;
@@ -68,6 +71,7 @@ const SIMULATIONS: &[hunt::Simulation] = &[
     ("transfers", 4_000, transfers::plan, |mutant| Seeded::in_plans(mutant, transfers::Transfers)),
     ("trips", 2_000, trips::plan, |mutant| Seeded::in_plans(mutant, trips::Trips)),
     ("vms", 1_000, trips::plan, |mutant| Seeded::in_plans(mutant, vms::Vms)),
+    ("failover", failover::SEEDS, failover::plan, |mutant| Seeded::in_plans(mutant, failover::Failover)),
     ("crashes", 5_000, crashes, |mutant| Seeded::in_plans(mutant, Sites)),
 ];
 
