@@ -49,9 +49,11 @@ fn a_node_does_not_start_with_the_other_format() {
 #[test]
 pub(crate) fn the_fingerprint_shows_the_format() {
     for scripts in pairs() {
-        let [own, other] = scripts.map(|script| match started(&script).0.wal[1] {
-            Record::Begun { fingerprint, .. } => fingerprint,
-            _ => unreachable!("a saga begins first"),
+        let [own, other] = scripts.map(|script| {
+            let Record::Begun { fingerprint, .. } = started(&script).0.wal[1] else {
+                unreachable!("a saga begins first")
+            };
+            fingerprint
         });
         assert_ne!(own, other);
     }

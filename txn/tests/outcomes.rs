@@ -47,7 +47,7 @@ fn a_checkpoint_does_not_lose_the_outcome_of_a_saga() {
                 Effect::Emit(Event::Run(run)) => {
                     node.submit(now, succeed(&run));
                 }
-                _ => {}
+                Effect::Emit(_) | Effect::Send { .. } => {}
             }
         }
 

@@ -1,4 +1,5 @@
 //! A start with the caller's id is idempotent, and its saga has one outcome.
+#![allow(clippy::disallowed_types, reason = "an input has a `HashMap`")]
 
 use std::collections::HashMap;
 
@@ -257,10 +258,10 @@ fn new_records() -> Vec<Record> {
     }
 
     let script = order::<serde_json::Value>();
-    let start = script.begin(Some("o1"), &serde_json::json!({ "a": [{ "b": 1 }] })).unwrap();
+    let start = script.begin(Some("o1"), &serde_json::json!({ "a": [{ "b": 1 }] })).expect("an input");
     let mut driver = Driver::begun(config(script.plan()), start);
     driver.wait(core::time::Duration::from_secs(1));
-    driver.finish(|run| script.execute_now((), run)).unwrap();
+    driver.finish(|run| script.execute_now((), run)).expect("the saga completes");
     records.extend(driver.wal);
 
     records.push(Record::Forgotten);

@@ -165,7 +165,9 @@ impl<A: Application> Cluster<'_, A> {
                 *wal = records.iter().map(|record| self.digest.encode(record)).collect();
                 Ok(())
             });
-            stepper.persisted(self.now, ticket);
+            if let Some(ticket) = ticket {
+                stepper.persisted(self.now, ticket);
+            }
         }
     }
 

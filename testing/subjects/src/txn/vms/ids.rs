@@ -35,10 +35,10 @@ pub(super) fn mark(step: &Step<'_, Vms>, marks: &mut Marks) {
         match effect {
             Effect::Persist { record: Record::Forgotten, .. } => marks.hit(FORGOTTEN),
             Effect::Emit(Event::Started { .. }) if matches!(step.kind, StepKind::Submit(_)) => {
-                marks.hit(JOINED)
+                marks.hit(JOINED);
             }
             Effect::Emit(Event::Rejected { error, .. }) if error.reason == Refusal::IdInUse => {
-                marks.hit(ID_IN_USE)
+                marks.hit(ID_IN_USE);
             }
             Effect::Emit(Event::Rejected { error, .. }) if error.reason == Refusal::TooManyOutcomes => {
                 marks.hit(TOO_MANY_OUTCOMES);
