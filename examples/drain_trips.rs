@@ -1,5 +1,6 @@
 //! Finishes the trips that `trip` has stored up to version 0.1.13, when it ran a plain executor. `quorate-service` cannot
 //! open that directory. A new program does not need this file.
+#![allow(clippy::wildcard_enum_match_arm, reason = "it needs no other events")]
 
 use std::{collections::BTreeMap, error::Error, path::Path, time::Duration};
 

@@ -62,7 +62,7 @@ impl<A: App> Check<A> {
     pub fn search(self, scope: Scope, steps_max: usize, prepare: fn(&mut Script<'_, A>)) -> Report {
         let (mut cluster, mut world) = Cluster::start(self.app, scope, None, self.before_action);
         assert!(cluster.settle(&mut world), "the cluster does not start");
-        prepare(&mut Script::postcard(&cluster, &mut world));
+        prepare(&mut Script::new(&cluster, &mut world));
 
         world.left = self.budget;
         if scope.duplicating {
