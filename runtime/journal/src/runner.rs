@@ -31,7 +31,9 @@ const INPUTS_PER_TURN_MAX: usize = 512;
 ///
 /// Handle each event before you ask for the next output. A crash then cannot lose an event that the state machine emits
 /// only until it has recorded so, such as the outcome of a saga. The runner takes a checkpoint only when you come back
-/// after the last output, and holds a record without a ticket until then if it follows an event.
+/// after the last output, and holds a record without a ticket until then if it follows an event. So end with
+/// [`Inbox::stop`], and take the outputs until `None`. Dropping the runner earlier is like a crash: the next start may repeat
+/// the last events.
 pub struct Runner<M: Durable, C = Postcard> {
     machine: M,
     out: OutboxOf<M>,
