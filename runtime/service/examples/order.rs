@@ -17,6 +17,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
     if std::env::args().nth(2).is_some_and(|word| word == "new") {
         node.new_cluster().await?;
     }
+    node.watch().wait_for(|view| view.leader.is_some()).await?;
 
     let sagas = Sagas::start(node.clone(), Settings::default(), [Worker::new(&order, ())]).await?;
     match sagas.run(&order, "order-17", &250).await? {
