@@ -3,12 +3,12 @@ use std::{fmt, sync::Arc, time::Instant};
 use quorate_machine::{Seed, Time};
 use quorate_txn::saga::{
     Config,
-    replicated::{Limits, Request, Runner},
+    replicated::{Limits, Request, Runner, SagaState},
 };
 use serde::{Serialize, de::DeserializeOwned};
 
 use super::{
-    Error, HasSagas, Outcome, SagaLog, Script, Settings, Status, StepName, Worker,
+    Error, HasSagas, Outcome, Refusal, SagaLog, Script, Settings, Status, StepName, Worker,
     calls::Calls,
     requests::{self, owner_timeout, pause},
     task::drive,
@@ -17,7 +17,7 @@ use super::{
 use crate::Node;
 
 #[cfg(doc)]
-use super::{NotDone, Refusal};
+use super::NotDone;
 
 /// A handle to the sagas of a cluster, on any of its nodes. It is cheap to clone. Its futures need a tokio runtime with
 /// timers, and dropping one cancels nothing. The sagas run until the node stops, even if all handles are dropped.
@@ -61,6 +61,7 @@ impl<S: HasSagas> Sagas<S> {
             tokio::select! {
                 never = drive(&node, runner, epoch, Calls::new(workers)) => match never {},
                 never = waiters.0.follow(&node) => match never {},
+                never = waiters.0.watch_membership(&node) => match never {},
                 _ = node.ended() => {}
             }
         });
@@ -97,13 +98,13 @@ impl<S: HasSagas> Sagas<S> {
     /// Waits until the saga has ended, even through a failover. It has no timeout.
     ///
     /// # Errors
-    /// [`Refusal::UnknownSaga`] if it has not begun, or is [forgotten](Settings::remember_for).
+    /// [`Refusal::UnknownSaga`] if it has not begun, or is [forgotten](Settings::remember_for). [`Error::Node`] if this node
+    /// is unavailable at first, or if it stops, is removed or needs an operator later: ask another one.
     pub async fn outcome(&self, id: &str) -> Result<Outcome, Error> {
         // This node may lag behind the one that has begun the saga.
         self.node.read(|_| ()).await?;
 
-        let outcome = self.waiters.outcome(id).await.map_err(|_| crate::Error::Stopped)?;
-        Ok(outcome?)
+        self.waiters.outcome(id).await.map_err(|_| crate::Error::Stopped)?
     }
 
     /// Ends a [pending](NotDone::Pending) or stuck action, as if its function had returned `result`. That is durable when
@@ -148,9 +149,13 @@ impl<S: HasSagas> Sagas<S> {
     /// Cancels a saga, which is then compensated. That is durable when it returns.
     ///
     /// # Errors
-    /// [`Refusal::TooLate`] once the pivot may have been called, or the saga has ended.
+    /// [`Refusal::TooLate`] once the pivot may have been called, or the saga has succeeded.
     pub async fn cancel(&self, id: &str) -> Result<(), Error> {
-        self.submit(Request::cancel(id)).await
+        match self.submit(Request::cancel(id)).await {
+            // The retry of a cancellation can arrive after the saga has ended.
+            Err(Error::Rejected(Refusal::TooLate)) if self.is_compensated(id).await? => Ok(()),
+            result => result,
+        }
     }
 
     /// The open sagas, oldest first. A call's `attempts` are those that have failed since the latest failover.
@@ -174,8 +179,20 @@ impl<S: HasSagas> Sagas<S> {
         }
     }
 
+    async fn is_compensated(&self, id: &str) -> Result<bool, crate::Error> {
+        let id = id.to_owned();
+        let look = move |state: &S| matches!(state.sagas().0.saga(&id), SagaState::Ended(Err(_)));
+        self.node.read_stale(look).await
+    }
+
     async fn submit(&self, request: Request) -> Result<(), Error> {
-        requests::submit(&self.node, &self.waiters, request).await
+        match requests::submit(&self.node, &self.waiters, request).await {
+            // Callers retry the errors of the node, but this request can never succeed.
+            Err(Error::Node(crate::Error::TooLarge { bytes, .. })) => {
+                Err(Refusal::TooLarge { bytes, max: self.config.data_bytes_max }.into())
+            }
+            result => result,
+        }
     }
 }
 

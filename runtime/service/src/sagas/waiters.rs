@@ -14,13 +14,16 @@ use quorate_txn::saga::{
     executor::Outcome,
     replicated::{Cursor, Log, RequestState, SagaState},
 };
-use tokio::sync::{Notify, oneshot};
+use tokio::{
+    sync::{Notify, oneshot},
+    time::sleep,
+};
 
-use super::{HasSagas, requests::pause};
+use super::{Error, HasSagas, requests::pause};
 use crate::Node;
 
 type AnswerSender = oneshot::Sender<Result<(), Refusal>>;
-type OutcomeSender = oneshot::Sender<Result<Outcome, Refusal>>;
+type OutcomeSender = oneshot::Sender<Result<Outcome, Error>>;
 
 /// A waiter's sender is dropped if the log does not know its request, or if the node ends.
 #[derive(Default)]
@@ -60,7 +63,7 @@ impl Waiters {
     }
 
     /// Waits until this node's log has no open saga with this id.
-    pub(super) fn outcome(&self, id: &str) -> oneshot::Receiver<Result<Outcome, Refusal>> {
+    pub(super) fn outcome(&self, id: &str) -> oneshot::Receiver<Result<Outcome, Error>> {
         let (sender, receiver) = oneshot::channel();
         let mut index = self.lock();
         if !index.is_closed {
@@ -95,6 +98,25 @@ impl Waiters {
             tokio::select! {
                 Ok(()) = progress.changed() => {}
                 () = self.arrived.notified() => {}
+            }
+        }
+    }
+
+    /// Ends the waits for outcomes if the node has been removed or needs an operator, since its log no longer advances.
+    pub(super) async fn watch_membership<S: HasSagas>(&self, node: &Node<S>) -> Infallible {
+        use crate::Error::{NotAMember, Waiting};
+
+        loop {
+            sleep(node.settings.outcome_timeout).await;
+            if self.lock().outcomes.is_empty() {
+                continue;
+            }
+
+            if let Err(error @ (NotAMember | Waiting(_))) = node.read(|_| ()).await {
+                let outcomes = std::mem::take(&mut self.lock().outcomes);
+                for sender in outcomes.into_values().flatten() {
+                    let _ = sender.send(Err(error.into())); // fails if the caller has dropped its future
+                }
             }
         }
     }
@@ -160,7 +182,7 @@ impl Index {
             SagaState::Unknown => Err(Refusal::UnknownSaga),
         };
         for sender in self.outcomes.remove(id).unwrap_or_default() {
-            let _ = sender.send(outcome.cloned()); // fails if the caller has dropped its future
+            let _ = sender.send(outcome.cloned().map_err(Error::from)); // fails if the caller has dropped its future
         }
     }
 }

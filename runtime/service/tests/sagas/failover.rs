@@ -1,8 +1,11 @@
-//! Three nodes, whose leader stops or cannot run the sagas.
+//! Three nodes, whose leader stops, is removed, or cannot run the sagas.
 
 use std::{path::Path, sync::mpsc, thread, time::Duration};
 
-use quorate_service::{Node, Role, sagas::SagaLog};
+use quorate_service::{
+    Node, Role,
+    sagas::{Error, SagaLog},
+};
 
 use super::{Keys, plain, retried, start, start_log, waiting};
 use crate::common::cluster;
@@ -51,6 +54,42 @@ async fn a_wait_on_a_follower_outlasts_the_leader() {
     let (outcome, ()) = tokio::join!(retried(async || sagas[1].outcome("a").await), approve);
     assert_eq!(waiting().result::<u32>(&outcome.unwrap().unwrap(), "ask").unwrap(), 7);
     stop_all(&nodes[1..]).await;
+}
+
+/// Node 1 leads, and a caller waits on the node that is removed.
+async fn remove_during_a_wait(removed: u8) {
+    let directory = tempfile::tempdir().unwrap();
+    let keys = Keys::default();
+    let nodes = start_three(directory.path());
+    let mut sagas = Vec::new();
+    for node in &nodes {
+        sagas.push(start(node, &[waiting()], &keys).await);
+    }
+    let_lead(&nodes, 1).await;
+    retried(async || sagas[0].begin(&waiting(), "a", &1).await).await.unwrap();
+
+    let on_removed = &sagas[usize::from(removed) - 1];
+    let remove = async {
+        // This read follows that of `outcome`, so the caller waits by now.
+        retried(async || on_removed.list().await).await.unwrap();
+        while nodes[2].remove(removed.into()).await.is_err() {}
+    };
+    let (outcome, ()) = tokio::join!(on_removed.outcome("a"), remove);
+    assert!(matches!(outcome, Err(Error::Node(_))), "{outcome:?}");
+
+    let _ = retried(async || sagas[2].complete(&waiting(), "a", "ask", &7_u32).await).await;
+    assert!(retried(async || sagas[2].outcome("a").await).await.unwrap().is_ok());
+    stop_all(&nodes).await;
+}
+
+#[tokio::test]
+async fn a_wait_ends_on_a_leader_that_is_removed() {
+    remove_during_a_wait(1).await;
+}
+
+#[tokio::test]
+async fn a_wait_ends_on_a_follower_that_is_removed() {
+    remove_during_a_wait(2).await;
 }
 
 #[tokio::test]

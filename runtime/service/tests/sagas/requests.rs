@@ -2,7 +2,9 @@
 
 use std::time::Duration;
 
-use quorate_service::sagas::{Act, Error, Failure, Job, Refusal, ResultError, Script, Settings};
+use quorate_service::sagas::{
+    Act, Error, Failure, Job, Refusal, ResultError, Sagas, Script, Settings, Worker,
+};
 use tokio::task::JoinSet;
 
 use super::{
@@ -96,6 +98,50 @@ async fn each_step_of_an_indexed_act_is_decided_by_its_index() {
 
     let results = sagas.outcome("a").await.unwrap().unwrap();
     assert_eq!(votes.result::<Vec<u32>>(&results, "vote").unwrap(), [10, 11, 12]);
+    node.stop().await.unwrap();
+}
+
+#[tokio::test]
+async fn an_input_whose_count_panics_does_not_stop_the_other_sagas() {
+    let directory = tempfile::tempdir().unwrap();
+    let node = start_log(&single(directory.path()));
+    let shares: TestScript = Script::json("shares").stage([approval("share").indexed(|size| 12 / size)]);
+    let sagas = start(&node, &[plain(), shares.clone()], &Keys::default()).await;
+
+    let caller = sagas.clone();
+    let begun = tokio::spawn(async move { caller.begin(&shares, "a", &0).await }).await;
+    let other = sagas.run(&plain(), "b", &1).await;
+    assert!(matches!(other, Ok(Ok(_))), "{other:?}");
+    assert!(begun.unwrap_err().is_panic());
+    node.stop().await.unwrap();
+}
+
+#[tokio::test]
+async fn a_large_input_is_rejected_even_if_it_exceeds_an_entry() {
+    let directory = tempfile::tempdir().unwrap();
+    let mut config = single(directory.path());
+    config.replica.raft.proposal_bytes_max = 16 << 10;
+    let node = start_log(&config);
+    let script = Script::json("text").stage([Act::pivot("call", |(), _: Job<String>| async { Ok(()) })]);
+    let sagas = Sagas::start(node.clone(), Settings::default(), [Worker::new(&script, ())]).await.unwrap();
+
+    for bytes in [10_000, 20_000] {
+        let refusal = refusal(sagas.begin(&script, "a", &"x".repeat(bytes)).await);
+        assert!(matches!(refusal, Refusal::TooLarge { max: 8_192, .. }), "{refusal:?}");
+    }
+    node.stop().await.unwrap();
+}
+
+#[tokio::test]
+async fn a_repeated_cancellation_succeeds_after_the_compensation() {
+    let directory = tempfile::tempdir().unwrap();
+    let node = start_log(&single(directory.path()));
+    let sagas = start(&node, &[waiting()], &Keys::default()).await;
+    sagas.begin(&waiting(), "a", &1).await.unwrap();
+
+    sagas.cancel("a").await.unwrap();
+    assert_eq!(sagas.outcome("a").await.unwrap(), Err(Failure::Cancelled));
+    sagas.cancel("a").await.unwrap();
     node.stop().await.unwrap();
 }
 
