@@ -8,7 +8,7 @@ use quorate_service::{
 };
 
 use super::{Keys, plain, retried, start, start_log, waiting};
-use crate::common::cluster;
+use crate::common::{Site, cluster};
 
 /// Another node takes the sagas over after 1.2 s.
 fn start_three(directory: &Path) -> Vec<Node<SagaLog>> {
@@ -154,4 +154,24 @@ async fn a_follower_runs_the_sagas_of_a_leader_whose_runtime_is_blocked() {
     drop(unblock);
     thread.join().unwrap();
     stop_all(&nodes).await;
+}
+
+#[tokio::test]
+async fn a_learner_that_starts_its_sagas_before_it_is_added_takes_requests() {
+    let site = Site::new();
+    let keys = Keys::default();
+    let leader = start_log(&site.config(1, &[1]));
+    start(&leader, &[waiting()], &keys).await.begin(&waiting(), "a", &1).await.unwrap();
+    leader.compact().await.unwrap();
+
+    let mut config = site.config(2, &[1]);
+    config.replica.give_up_after = Duration::from_millis(50);
+    let learner = Node::start(config, SagaLog::default()).unwrap();
+    let sagas = start(&learner, &[waiting()], &keys).await;
+    leader.add_learner(2, site.address(2)).await.unwrap();
+    learner.watch().wait_for(|view| view.leader.is_some()).await.unwrap();
+
+    let _ = retried(async || sagas.complete(&waiting(), "a", "ask", &7_u32).await).await;
+    assert!(retried(async || sagas.outcome("a").await).await.unwrap().is_ok());
+    stop_all(&[learner, leader]).await;
 }
