@@ -180,9 +180,9 @@ async fn an_error_a_hang_and_a_panic_each_become_the_reason() {
             _ => panic!("a bug in a step"),
         }
     };
-    let hang = |_, _: Job<usize>| std::future::pending::<Result<(), _>>();
+    let wait = |_, _: Job<usize>| std::future::pending::<Result<(), _>>();
     let bad: TestScript = Script::json("bad").stage([Act::undoable("call", act, |_, _| async { Ok(()) })]);
-    let hung = Act::undoable("call", hang, |_, _| async { Ok(()) }).call_timeout(Duration::from_millis(5));
+    let hung = Act::undoable("call", wait, |_, _| async { Ok(()) }).call_timeout(Duration::from_millis(5));
     let hung: TestScript = Script::json("hung").stage([hung]);
 
     let directory = tempfile::tempdir().unwrap();
