@@ -25,6 +25,7 @@ mod sagas;
 mod scripts;
 mod seats;
 mod service;
+mod service_sagas;
 mod setting;
 mod shards;
 #[path = "../c3b4687a/state_machines.rs"]

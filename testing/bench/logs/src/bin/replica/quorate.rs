@@ -43,8 +43,13 @@ impl<const HAS_NAMES: bool> StateMachine for Counter<HAS_NAMES> {
         to.write(&self.0);
     }
 
-    fn restore(&mut self, _: &mut SnapshotReader<'_>) -> Result<(), Unreadable> {
-        Err(Unreadable::because("a follower needed a snapshot"))
+    /// Only the initial state is restored, which each node compares with its own.
+    fn restore(&mut self, from: &mut SnapshotReader<'_>) -> Result<(), Unreadable> {
+        from.read_into(&mut self.0)?;
+        if self.0 > 0 {
+            return Err(Unreadable::because("a follower needed a snapshot"));
+        }
+        Ok(())
     }
 }
 
