@@ -180,7 +180,7 @@ fn a_fallback_does_not_swallow_a_stored_value() {
     }
 
     assert_eq!(deploy(json!({ "way": "Unknown" })), Ok(OnlyCard::Unknown));
-    assert_dropped::<OnlyCard>(json!({ "way": "Cash" }), "way");
+    assert!(deploy::<OnlyCard>(json!({ "way": "Cash" })).unwrap_err().contains("would drop the field `way`"));
     assert_dropped::<Shipment>(json!({ "city": "Oslo" }), "city");
 }
 

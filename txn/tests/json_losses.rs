@@ -139,7 +139,7 @@ pub(crate) fn a_shortened_list_loses_no_untyped_value() {
 }
 
 #[test]
-pub(crate) fn any_field_may_get_an_alias() {
+fn any_field_may_get_an_alias() {
     types! {
         struct Kept { #[serde(rename = "old", alias = "new")] new: u32 }
         enum Pay { #[serde(alias = "Wire")] Bank { #[serde(alias = "old")] new: u32 } }
@@ -190,6 +190,61 @@ pub(crate) fn the_fallback_variant_may_be_renamed() {
     assert!(deploy::<Vec<Renamed>>(&json!(["Cash"])).is_err());
 }
 
+/// There, it looks like a variant that is gone.
+#[test]
+fn the_error_for_a_renamed_fallback_inside_a_tag_names_the_remedy() {
+    types! {
+        enum Renamed { Card, #[serde(other, alias = "Unknown")] Other }
+        enum Kept { Card, #[serde(other, rename = "Unknown")] Other }
+    }
+
+    let error = deploy::<Tagged<Renamed>>(&json!({ "type": "Held", "value": "Unknown" })).unwrap_err();
+    assert!(error.contains("`serde(other, rename = "), "{error}");
+    assert_starts::<Kept>(&json!("Unknown"));
+}
+
+#[test]
+pub(crate) fn a_removed_variant_is_found_in_the_keys_of_a_map() {
+    types! {
+        #[derive(Eq, PartialOrd, Ord)] enum Renamed { #[serde(alias = "Cash")] Coins, #[serde(other)] Unknown }
+        struct Defaulted { #[serde(default, alias = "old")] new: u32, #[serde(default = "fresh")] trace: u64 }
+    }
+
+    assert_lost::<BTreeMap<Way, u32>>(&json!({ "Card": 1, "Cash": 5 }), "Cash");
+    assert_lost::<BTreeMap<Way, u32>>(&json!({ "Cash": 5, "Wire": 5 }), "Cash");
+    assert_lost::<(BTreeMap<Way, u32>, Defaulted)>(&json!([{ "Cash": 5 }, {}]), "Cash");
+
+    assert_starts::<BTreeMap<Renamed, u32>>(&json!({ "Cash": 5, "Unknown": 5 }));
+    assert_starts::<Retired<BTreeMap<Way, u32>>>(&json!({ "old": { "Card": 1 } }));
+    assert_starts::<Defaulted>(&json!({ "old": 0 }));
+    assert_starts::<Defaulted>(&json!({ "old": 0, "trace": 7 }));
+}
+
+#[test]
+fn a_map_may_become_a_list() {
+    fn values<'de, D: Deserializer<'de>>(from: D) -> Result<Vec<Holder<String>>, D::Error> {
+        Ok(BTreeMap::<String, _>::deserialize(from)?.into_values().collect())
+    }
+    types! {
+        struct Listed(#[serde(deserialize_with = "values")] Vec<Holder<String>>);
+    }
+
+    assert_starts::<Listed>(&json!({ "a": { "value": "a" }, "b": { "value": "b" } }));
+}
+
+#[test]
+pub(crate) fn a_long_list_is_checked_as_the_untagged_variant_that_reads_all_of_it() {
+    types! {
+        struct Taxed { net: u32, tax: u32 }
+        struct Plain { net: u32 }
+        #[serde(untagged)] enum Lines { Taxed(Vec<Taxed>), Plain(Vec<Plain>) }
+    }
+
+    let mut lines = vec![json!({ "net": 100, "tax": 19 }); 40];
+    lines.push(json!({ "net": 100 }));
+    assert_lost::<Lines>(&lines.into(), "0.tax");
+}
+
 #[test]
 fn a_field_may_be_retired() {
     assert_starts::<Retired<u32>>(&json!({ "old": 2 }));
@@ -214,7 +269,7 @@ fn the_error_for_a_retired_enum_inside_a_tag_names_the_remedy() {
 }
 
 #[test]
-fn a_value_may_be_written_differently() {
+pub(crate) fn a_value_may_be_written_differently() {
     fn upper<'de, D: Deserializer<'de>>(from: D) -> Result<String, D::Error> {
         Ok(String::deserialize(from)?.to_uppercase())
     }
@@ -250,6 +305,17 @@ fn each_element_is_read_a_few_times() {
     assert_starts::<Vec<Line>>(&json!(vec![&line; LINES]));
     assert_starts::<BTreeMap<String, Line>>(&json!(map));
     assert!(READS.get() <= 2 * 7 * 5 * LINES, "14 times 1,000 lines were read {} times", READS.get());
+}
+
+/// A probe has all of a short list.
+#[test]
+fn the_probe_of_a_hidden_alias_takes_at_most_two_readings() {
+    const LINES: usize = 30;
+    let lines = vec![json!([{ "old": "X" }, { "net": 100, "vat": 19 }]); LINES];
+
+    let stored = json!({ "type": "Held", "value": lines });
+    assert_eq!(deploy::<Tagged<Vec<(Aliased<String>, Line)>>>(&stored), Ok(()));
+    assert!(READS.get() <= 2 * LINES * LINES, "30 lines were read {} times", READS.get());
 }
 
 #[test]

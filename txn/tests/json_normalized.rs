@@ -56,7 +56,45 @@ fn a_normalized_string_survives_a_restart() {
     assert_eq!(passed_on(&seat("12a")), Ok(seat("12A")));
     assert_eq!(passed_on(&vec![Some(seat("12a")); 5_000]), Ok(vec![Some(seat("12A")); 5_000]));
     assert_eq!(passed_on(&BTreeMap::from([(7, seat("12a"))])), Ok([(7, seat("12A"))].into()));
-    assert_eq!(passed_on(&BTreeMap::from([(seat("12a"), 7)])), Ok([(seat("12A"), 7)].into()));
+}
+
+#[test]
+pub(crate) fn no_key_may_change() {
+    types! {
+        #[derive(Eq, PartialOrd, Ord)] #[serde(from = "String")] struct Way(String);
+        struct Bill {
+            #[serde(alias = "tax", skip_serializing_if = "Option::is_none")] vat: Option<u32>,
+            #[serde(flatten)] more: BTreeMap<String, Option<u32>>,
+        }
+    }
+    impl From<String> for Way {
+        fn from(text: String) -> Self {
+            Self(if text == "card" { text } else { "other".into() })
+        }
+    }
+
+    assert_rejected(&BTreeMap::from([(Way("cash".into()), 7)]), "`cash`");
+    assert_rejected(&BTreeMap::from([(Way("cash".into()), None::<u8>)]), "`cash`");
+    assert_rejected(&BTreeMap::from([(seat("12a"), 7)]), "no key");
+    assert_rejected(&Bill { vat: None, more: [("tax".into(), Some(19))].into() }, "no key");
+}
+
+/// The executor does not check a result again, so a node would not restart from it.
+#[test]
+fn two_enums_of_one_name_do_not_read_each_other() {
+    mod first {
+        #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
+        pub(super) enum Status {
+            #[serde(other)]
+            Unknown,
+        }
+    }
+    types! {
+        enum Status { Refunded }
+        #[serde(untagged)] enum Either { First(first::Status), Second(Status) }
+    }
+
+    assert_rejected(&Either::Second(Status::Refunded), "another value");
 }
 
 #[test]
@@ -224,6 +262,26 @@ fn a_node_restarts_from_a_set_that_is_joined_into_a_string() {
         ORDERS.store(orders, Ordering::Relaxed);
         assert!(restarts(&Grant { scopes: scopes.0.iter().cloned().collect(), label: scopes.clone() }));
     }
+}
+
+#[test]
+pub(crate) fn a_node_restarts_from_a_field_that_depends_on_the_order_of_a_set() {
+    static READINGS: AtomicU32 = AtomicU32::new(0);
+    types! {
+        /// Its `first` stands for that of a `HashSet`.
+        #[serde(from = "Listed")] struct Hosts { hosts: Vec<u32>, first: u32 }
+        struct Listed { hosts: Vec<u32> }
+    }
+    impl From<Listed> for Hosts {
+        fn from(Listed { hosts }: Listed) -> Self {
+            let first = hosts[READINGS.fetch_add(1, Ordering::Relaxed) as usize % hosts.len()];
+            Self { hosts, first }
+        }
+    }
+
+    let script = Script::json("ping").stage([Act::pivot("ping", |(), _: Job<Hosts>| ready(Ok(())))]);
+    let start = script.begin(None, &Hosts { hosts: (0..100).collect(), first: 0 }).unwrap();
+    Driver::begun(config(script.plan()), start).restart();
 }
 
 #[test]

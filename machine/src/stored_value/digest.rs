@@ -27,13 +27,14 @@ type Name = &'static str;
 /// # Errors
 /// If it has more levels, or cannot be serialized.
 pub fn digest<T: Serialize + ?Sized>(value: &T, depth_max: usize) -> Result<u64> {
-    summarize(value, depth_max).digest
+    value.serialize(Digest { levels_left: depth_max, pass: &Pass::default() })
 }
 
-/// A [`digest`], and whether it covers all that a value can write.
+/// A digest, and whether it covers all that a value can write.
 #[derive(Clone, Copy, Debug)]
 pub struct Summary {
-    /// The digest of the compact form.
+    /// The digest of the compact form. Unlike [`digest`], it includes the names of unit variants, which tell apart two enums
+    /// of the same name.
     pub digest: Result<u64>,
     /// Whether a part of the value has asked if the format is human-readable.
     pub has_two_forms: bool,
@@ -41,7 +42,7 @@ pub struct Summary {
 
 /// The [`Summary`] of a value that has at most `depth_max` levels.
 pub fn summarize<T: Serialize + ?Sized>(value: &T, depth_max: usize) -> Summary {
-    let pass = Pass::default();
+    let pass = Pass { has_variant_names: true, ..Pass::default() };
     let digest = value.serialize(Digest { levels_left: depth_max, pass: &pass });
     Summary { digest, has_two_forms: pass.has_two_forms.get() }
 }
@@ -88,6 +89,7 @@ struct Digest<'a> {
 #[derive(Default)]
 struct Pass {
     is_shape: bool,
+    has_variant_names: bool,
     has_two_forms: Cell<bool>,
 }
 
@@ -184,7 +186,12 @@ impl<'a> Serializer for Digest<'a> {
         16 serialize_none() = ();
         17 serialize_unit() = ();
         18 serialize_unit_struct(name: Name) = name;
-        19 serialize_unit_variant(name: Name, variant: u32, _: Name) = (name, variant);
+    }
+
+    #[inline]
+    fn serialize_unit_variant(self, name: Name, variant: u32, variant_name: Name) -> Result<u64> {
+        let digest = hash((19_u8, (name, variant)));
+        Ok(if self.pass.has_variant_names { hash((digest, variant_name)) } else { digest })
     }
 
     fn serialize_some<T: Serialize + ?Sized>(self, value: &T) -> Result<u64> {

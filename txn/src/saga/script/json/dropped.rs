@@ -4,7 +4,7 @@
 //! read, for example through an alias. Usually the way in which the type has asked for it shows that. Inside `tag`, `untagged` and
 //! `flatten` it does not, and a conversion can discard what it has read. Then a [`Probe`] decides.
 
-use alloc::{format, string::String, vec::Vec};
+use alloc::{collections::BTreeSet, format, string::String, vec::Vec};
 use core::ptr;
 
 use super::{
@@ -39,13 +39,16 @@ pub(super) struct Comparison<'a> {
     values: Balance,
     lengths: Balance,
     has_new_name: bool,
+    written_names: BTreeSet<u64>,
 }
 
 /// Why a node does not count as read.
 #[derive(Clone, Copy)]
 enum Problem {
     Dropped,
+    Overwritten,
     Fallback,
+    FallbackKey,
     TooMany,
 }
 
@@ -67,7 +70,8 @@ impl<'a> Comparison<'a> {
         let values = Balance::new(&stored, &rewritten, |node| node.value);
         let lengths = Balance::new(&stored, &rewritten, |node| node.children.len() as u64);
         let has_new_name = names.has_surplus();
-        Ok(Self { stored, rewrite, contents, names, values, lengths, has_new_name })
+        let written_names = rewritten.all().iter().map(|node| node.name).collect();
+        Ok(Self { stored, rewrite, contents, names, values, lengths, has_new_name, written_names })
     }
 
     /// Checks that each stored value is written again, or matters to the type.
@@ -96,7 +100,27 @@ impl<'a> Comparison<'a> {
         for node in elements {
             self.probe_element(node, &mut work).map_err(|problem| self.explain(problem, node))?;
         }
+        self.check_keys_are_read()
+    }
+
+    /// Probes each key that is not written again, once.
+    fn check_keys_are_read(&self) -> Result<(), String> {
+        let mut probed = BTreeSet::new();
+        let mut work = 0;
+        for node in self.missing() {
+            let Some(key) = node.key else { continue };
+            if !self.names.is_kept(node) && probed.insert(node.name) {
+                self.probe_key(node, key.get(), &mut work).map_err(|problem| self.explain(problem, node))?;
+            }
+        }
         Ok(())
+    }
+
+    /// Checks that no key has changed. With `flatten`, the fields of a struct are keys too, so a value could move to another field.
+    pub(super) fn check_keys_are_kept(&self) -> Result<(), String> {
+        let is_renamed = |node: &&Node<'_>| node.key.is_some() && !self.names.is_kept(node);
+        let Some(node) = self.stored.all().into_iter().find(is_renamed) else { return Ok(()) };
+        Err(format!("{} would get another name, but no key may be normalized", self.stored.describe(node)))
     }
 
     /// Checks that nothing has changed where serde hides what is read. A conversion there looks like an untagged variant that
@@ -141,7 +165,7 @@ impl<'a> Comparison<'a> {
     /// Probes a node in an excerpt, and in the whole text unless that shows it to be read.
     fn probe_field(&self, node: &Node<'a>, work: &mut usize) -> Result<(), Problem> {
         if let Some(excerpt) = Probe::new(&self.stored, node, &|node| self.is_cut(node), self.rewrite) {
-            if self.check_is_read(&excerpt, node).is_ok() {
+            if !self.is_read_differently(&excerpt, node) && self.check_is_read(&excerpt, node).is_ok() {
                 return add_work(work, excerpt.bytes());
             }
         }
@@ -149,6 +173,23 @@ impl<'a> Comparison<'a> {
         let whole = Probe::new(&self.stored, node, &|_| false, self.rewrite).ok_or(Problem::Dropped)?;
         self.check_is_read(&whole, node)?;
         add_work(work, whole.bytes())
+    }
+
+    /// Whether only the excerpt keeps this field. An element that it lacks can decide between `untagged` variants.
+    fn is_read_differently(&self, excerpt: &Probe, node: &Node<'_>) -> bool {
+        !self.written_names.contains(&node.name) && node.key.is_some_and(|key| excerpt.writes(key.get()))
+    }
+
+    /// Probes the key of a node without the other entries of its object, because a map merges keys that are read alike.
+    fn probe_key(&self, node: &Node<'a>, key: &str, work: &mut usize) -> Result<(), Problem> {
+        let is_cut = |outer: &Node<'_>| is_collection(outer) || outer.is_parent_of(node);
+        let Some(excerpt) = Probe::new(&self.stored, node, &is_cut, self.rewrite) else {
+            return add_work(work, self.excerpt_bytes(&self.stored));
+        };
+        if excerpt.ignores_key(key, STRING) {
+            return Err(Problem::FallbackKey);
+        }
+        add_work(work, excerpt.bytes())
     }
 
     /// Probes an element of a list that is renamed, shorter or no longer written. The check of the list itself stands for its
@@ -168,13 +209,21 @@ impl<'a> Comparison<'a> {
     }
 
     fn check_is_read(&self, probe: &Probe, node: &Node<'_>) -> Result<(), Problem> {
+        // This is the cheapest way to accept an alias, because most types reject the replacement.
+        let is_written = self.names.is_kept(node);
+        if !is_written && !self.may_be_fallback(node) && !probe.ignores(BOOL) {
+            return Ok(());
+        }
         if !probe.ignores(STRING) {
             return Ok(());
         }
 
-        let is_overwritten = self.names.is_kept(node) && !probe.varies(node.name);
-        if is_overwritten || probe.ignores(BOOL) {
+        if probe.ignores(BOOL) {
             return Err(Problem::Dropped);
+        }
+        if is_written && !probe.varies(node.name) {
+            let is_hidden = node.reading.get() == Reading::Hidden;
+            return Err(if is_hidden { Problem::Overwritten } else { Problem::Dropped });
         }
         if self.may_be_fallback(node) && probe.ignores(VARIANT) {
             return Err(Problem::Fallback);
@@ -196,9 +245,16 @@ impl<'a> Comparison<'a> {
         let field = self.stored.describe(node);
         match problem {
             Problem::Dropped => format!("the type would drop {field}"),
+            Problem::Overwritten => format!(
+                "the type would drop {field}; if the variant with `serde(other)` is renamed, keep its stored name, as \
+                with `serde(other, rename = \"Old\")`"
+            ),
             Problem::Fallback => format!(
-                "the type would read {field} like an unknown variant; keep the stored variant, in a field without \
-                `skip_serializing`"
+                "the type would read {field} like an unknown variant; keep the stored variant under its stored name, in a \
+                field without `skip_serializing`"
+            ),
+            Problem::FallbackKey => format!(
+                "the type would read the key of {field} like an unknown one; keep the stored variant under its stored name"
             ),
             Problem::TooMany => format!(
                 "the type writes too many values differently to check them all, such as {field}; write it as it is \

@@ -1,9 +1,10 @@
 //! Finds out whether a node matters to a type: it is replaced in the text, and a type that gives the same result has not read it.
 
-use alloc::{collections::BTreeMap, string::String};
+use alloc::{collections::BTreeMap, format, string::String};
 use core::{ops::Range, ptr, slice};
 
-use quorate_machine::stored_value::hash;
+use quorate_machine::stored_value::{Leaves, hash};
+use serde_json::Deserializer;
 
 use super::tree::Node;
 
@@ -69,29 +70,71 @@ impl Probe {
         self.text.len()
     }
 
+    /// Whether the type has written a field with this key, which is in quotes.
+    pub(super) fn writes(&self, key: &str) -> bool {
+        self.original.contains(&[key, ":"].concat())
+    }
+
     /// Whether the type gives the same result with this replacement, apart from fields that differ in each reading.
     pub(super) fn ignores(&self, replacement: &str) -> bool {
-        let replaced = [&self.text[..self.node.start], replacement, &self.text[self.node.end..]].concat();
-        let Ok(written) = (self.rewrite)(&replaced) else { return false };
+        self.rewrite_with(self.node.clone(), replacement)
+            .is_some_and(|written| self.is_like_original(&written))
+    }
+
+    /// Whether the type takes an unknown key for this one, as a map does whose keys have a fallback. The node must be the only
+    /// entry of its object.
+    pub(super) fn ignores_key(&self, key: &str, unknown: &str) -> bool {
+        let entry = self.node.start - ":".len() - key.len()..self.node.end;
+        let ignores =
+            |entries| self.rewrite_with(entry.clone(), entries).map(|text| self.is_like_original(&text));
+
+        let value = &self.text[self.node.clone()];
+        let renamed = format!("{unknown}:{value}");
+        let doubled = format!("{key}:{value},{unknown}:{value}");
+
+        // A map that is read as a list keeps both entries. A struct skips the unknown one, as if there were none.
+        ignores(&renamed) == Some(true) && ignores(&doubled) == Some(true) && ignores("") == Some(false)
+    }
+
+    fn rewrite_with(&self, part: Range<usize>, replacement: &str) -> Option<String> {
+        let replaced = [&self.text[..part.start], replacement, &self.text[part.end..]].concat();
+        (self.rewrite)(&replaced).ok()
+    }
+
+    fn is_like_original(&self, written: &str) -> bool {
         if written == self.original {
             return true;
         }
 
         // This reading comes last, so that it shows a default from a clock that has advanced in the meantime.
         let again = self.read_again();
-        let written = outline(&written);
+
+        // An outline costs many readings, and usually no field varies.
+        let is_repeatable = again == self.original || have_same_leaves(&again, &self.original);
+        if is_repeatable && written.len() != self.original.len() {
+            return false;
+        }
+
+        let again = outline(&again);
+        let written = outline(written);
         let is_unaffected = |(name, sum)| written.get(name) == Some(sum) || again.get(name) != Some(sum);
         outline(&self.original).iter().all(is_unaffected)
     }
 
     /// Whether the fields with this name differ in each reading, as a generated default does.
     pub(super) fn varies(&self, name: u64) -> bool {
-        self.read_again().get(&name) != outline(&self.original).get(&name)
+        outline(&self.read_again()).get(&name) != outline(&self.original).get(&name)
     }
 
-    fn read_again(&self) -> BTreeMap<u64, u64> {
-        outline(&(self.rewrite)(&self.text).unwrap_or_default())
+    fn read_again(&self) -> String {
+        (self.rewrite)(&self.text).unwrap_or_default()
     }
+}
+
+/// Whether two texts differ at most in the order of their collections.
+pub(super) fn have_same_leaves(first: &str, second: &str) -> bool {
+    let sum = |text| Leaves::sum_of(&mut Deserializer::from_str(text));
+    matches!((sum(first), sum(second)), (Ok(first), Ok(second)) if first == second)
 }
 
 /// A hash of the values of each name. It ignores the order of collections, and of the bytes of a string, because that can be a

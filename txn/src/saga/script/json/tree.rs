@@ -101,11 +101,16 @@ impl<'a> Node<'a> {
     }
 
     /// The position of the child that is or contains `inner`.
-    pub(super) fn position_of(&self, inner: &Self) -> Option<usize> {
+    pub(super) fn position_of(&self, inner: &Node<'_>) -> Option<usize> {
         let address = inner.addresses().start;
         let position = self.children.partition_point(|child| child.addresses().end <= address);
         let child = self.children.get(position)?;
         child.addresses().contains(&address).then_some(position)
+    }
+
+    pub(super) fn is_parent_of(&self, inner: &Node<'_>) -> bool {
+        self.position_of(inner)
+            .is_some_and(|position| self.children[position].addresses() == inner.addresses())
     }
 
     /// Names an inner node by its path, such as `items.0.coupon`.
