@@ -1,6 +1,7 @@
 //! With JSON, a type may normalize its strings. Any other change of a value is an error.
 
 use core::{
+    cell::Cell,
     future::ready,
     sync::atomic::{AtomicU32, Ordering},
 };
@@ -266,7 +267,7 @@ fn a_node_restarts_from_a_set_that_is_joined_into_a_string() {
 
 #[test]
 pub(crate) fn a_node_restarts_from_a_field_that_depends_on_the_order_of_a_set() {
-    static READINGS: AtomicU32 = AtomicU32::new(0);
+    thread_local!(static READINGS: Cell<usize> = const { Cell::new(0) });
     types! {
         /// Its `first` stands for that of a `HashSet`.
         #[serde(from = "Listed")] struct Hosts { hosts: Vec<u32>, first: u32 }
@@ -274,11 +275,12 @@ pub(crate) fn a_node_restarts_from_a_field_that_depends_on_the_order_of_a_set() 
     }
     impl From<Listed> for Hosts {
         fn from(Listed { hosts }: Listed) -> Self {
-            let first = hosts[READINGS.fetch_add(1, Ordering::Relaxed) as usize % hosts.len()];
+            let first = hosts[READINGS.replace(READINGS.get() + 1) % hosts.len()];
             Self { hosts, first }
         }
     }
 
+    READINGS.set(0);
     let script = Script::json("ping").stage([Act::pivot("ping", |(), _: Job<Hosts>| ready(Ok(())))]);
     let start = script.begin(None, &Hosts { hosts: (0..100).collect(), first: 0 }).unwrap();
     Driver::begun(config(script.plan()), start).restart();

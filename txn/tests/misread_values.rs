@@ -194,6 +194,15 @@ pub(crate) fn a_string_that_is_read_as_a_char_is_rejected() {
     }
     #[derive(Serialize, Deserialize)]
     struct Currency(#[serde(deserialize_with = "symbol")] String);
+    fn padded_symbol<'de, D: Deserializer<'de>>(from: D) -> Result<String, D::Error> {
+        Ok(format!("{:2}", char::deserialize(from)?))
+    }
+    #[derive(Serialize, Deserialize)]
+    struct Padded(#[serde(deserialize_with = "padded_symbol")] String);
+
     assert_rejected(&Currency("EUR".into()));
     assert_rejected(&vec![Currency("€".into()), Currency("EUR".into())]);
+
+    // This keeps the size, so the check of a restart would accept it.
+    assert_rejected(&vec![Padded("$".into()), Padded("EUR".into())]);
 }
