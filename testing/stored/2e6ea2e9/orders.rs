@@ -1,4 +1,5 @@
 //! The script of the sagas beside this file.
+#![allow(clippy::disallowed_types, reason = "the steps run in tasks")]
 
 use std::{
     sync::{Arc, Mutex},

@@ -118,8 +118,8 @@ pub enum Refusal {
     /// The configuration has no plan of this name.
     #[error("there is no plan of this name")]
     UnknownPlan,
-    /// Too many sagas are running. Retry when some have ended.
-    #[error("too many sagas are running")]
+    /// Too many sagas are open, or in `quorate-service`, too many requests wait. Retry later.
+    #[error("too many sagas or requests are open")]
     Busy,
     /// An input or a result is too large.
     #[error("{bytes} bytes exceed the limit of {max}")]

@@ -53,7 +53,8 @@ impl<S: HasSagas> Sagas<S> {
 
         let sagas = Self { node, config: Arc::new(config), waiters: Arc::default() };
         sagas.check_open_sagas().await?;
-        sagas.waiters.look_at(&sagas.node).await?;
+        // A request needs a recent count of the answers. If this read fails, the task repeats it.
+        let _ = sagas.waiters.look_at(&sagas.node).await;
 
         let node = sagas.node.clone();
         let waiters = CloseOnDrop(Arc::clone(&sagas.waiters));
