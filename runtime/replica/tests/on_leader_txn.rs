@@ -93,11 +93,11 @@ fn sagas_end() {
         .stage([Act::pivot("card", charge)]);
 
     let config = saga::Config::new(OWN, vec![trip.plan()]);
-    let begun = Cell::new(0);
+    let count = Cell::new(0);
     let begin = || {
-        begun.set(begun.get() + 1);
-        let id = format!("trip-{}", begun.get());
-        trip.begin((begun.get() % 2 == 0).then_some(&*id), &100).unwrap()
+        count.set(count.get() + 1);
+        let id = format!("trip-{}", count.get());
+        trip.begin((count.get() % 2 == 0).then_some(&*id), &100).unwrap()
     };
     let events = run::<Executor>(&config, None, begin, |event| match event {
         executor::Event::Run(run) => Some(trip.execute_now((), run)),
