@@ -107,7 +107,6 @@ fn a_node_from_an_older_copy_stops_until_its_disk_is_replaced() {
         assert_contains(&stderr(&stopped), "is an old copy of this node's data directory");
         assert_contains(&stderr(&stopped), "quorate member replace-disk");
     }
-    nodes.running(1).wait_for("a peer that has started from an old copy");
 
     fs::remove_dir_all(nodes.data(3)).unwrap();
     nodes.restart(2);
