@@ -87,7 +87,7 @@ fn announce(node: &Node, options: &Options) {
     let client = node.client_address();
     let peer = node.peer_address();
     let data = options.data.display();
-    let metrics = node.metrics_address().map(|address| format!(" metrics={address}")).unwrap_or_default();
+    let metrics = node.metrics_address().map_or_default(|address| format!(" metrics={address}"));
     terminal::print(format_args!(
         "{READY} node={id} pid={pid} client={client} peer={peer}{metrics} data={data}"
     ));

@@ -14,7 +14,7 @@ use crate::common::{
     stderr, stdout, success,
 };
 
-const DAY: Duration = Duration::from_secs(24 * 60 * 60);
+const DAY: Duration = Duration::from_hours(24);
 
 #[test]
 fn certificates_do_not_outlive_their_authority() {

@@ -5,6 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use quorate_raft::node::{Command, Event, NodeId};
 use serde::{Deserialize, Serialize};
 
+use super::Result;
+
 /// An entry of the log. A snapshot is a list of these. Both are stored, so add variants only at the end.
 #[derive(Serialize, Deserialize)]
 pub(crate) enum Operation {
@@ -13,8 +15,8 @@ pub(crate) enum Operation {
 }
 
 impl Operation {
-    pub(crate) fn propose(&self) -> postcard::Result<Command> {
-        Ok(Command::Propose(postcard::to_allocvec(self)?.into()))
+    pub(crate) fn propose(&self) -> Result<Command> {
+        Ok(Command::Propose(postcard::to_vec(self)?.into()))
     }
 }
 
@@ -27,7 +29,7 @@ pub(crate) struct Map {
 
 impl Map {
     /// Applies an event, and returns the command to submit in response.
-    pub(crate) fn observe(&mut self, event: &Event) -> postcard::Result<Option<Command>> {
+    pub(crate) fn observe(&mut self, event: &Event) -> Result<Option<Command>> {
         if let Event::Committed { entries, .. } = event {
             for data in entries.data() {
                 self.apply(postcard::from_bytes(data)?);
@@ -50,9 +52,9 @@ impl Map {
         }
     }
 
-    fn snapshot(&self) -> postcard::Result<Vec<u8>> {
+    fn snapshot(&self) -> Result<Vec<u8>> {
         let puts = self.values.clone().into_iter().map(|(key, value)| Operation::Put { key, value });
         let removals = self.removed.iter().map(|id| Operation::Remove { id: *id });
-        postcard::to_allocvec(&puts.chain(removals).collect::<Vec<_>>())
+        Ok(postcard::to_vec(&puts.chain(removals).collect::<Vec<_>>())?)
     }
 }

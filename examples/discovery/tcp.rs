@@ -118,7 +118,7 @@ fn configure(stream: &TcpStream) -> std::io::Result<()> {
 }
 
 fn write_frame(stream: &mut TcpStream, value: &impl Serialize) -> Result<()> {
-    let bytes = postcard::to_allocvec(value)?;
+    let bytes = postcard::to_vec(value)?;
     let length = u32::try_from(bytes.len())?;
     Ok(stream.write_all(&[&length.to_be_bytes()[..], &bytes].concat())?)
 }

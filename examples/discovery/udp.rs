@@ -15,7 +15,7 @@ pub(super) struct Udp {
 
 impl Udp {
     pub(super) fn send(&self, address: SocketAddr, message: Option<&Message>) {
-        let Ok(datagram) = postcard::to_allocvec(&(PROTOCOL, self.cluster, message)) else { return };
+        let Ok(datagram) = postcard::to_vec(&(PROTOCOL, self.cluster, message)) else { return };
         let _ = self.socket.send_to(&datagram, address); // gossip tolerates loss
     }
 

@@ -27,7 +27,7 @@ pub(super) fn run(node: &SyncSender<Arrival>, outcomes: &Receiver<Outcome>) -> i
         };
 
         let caveat = if value.is_some() { "; the put may still take effect" } else { "" };
-        let context = printed.get(&key).map(Values::context).unwrap_or_default();
+        let context = printed.get(&key).map_or_default(Values::context);
         let command = match value {
             Some(value) => Command::Put { key: key.clone(), write: Write { value, context } },
             None => Command::Get { key: key.clone() },

@@ -35,7 +35,7 @@ impl Replica {
     }
 
     pub(crate) fn get(&self, key: &str) -> Values {
-        self.entries.get(key).map(|entry| entry.values.clone()).unwrap_or_default()
+        self.entries.get(key).map_or_default(|entry| entry.values.clone())
     }
 
     /// Returns whether the write is stored. It fails only if its context names writes that this replica has never made.

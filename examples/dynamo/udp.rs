@@ -98,7 +98,7 @@ fn drive(
             match effect {
                 Effect::Send { to, message } => {
                     if let Some(address) = routes.get(&to) {
-                        send(socket, address, &postcard::to_allocvec(&(LABEL, id, to, message))?);
+                        send(socket, address, &postcard::to_vec(&(LABEL, id, to, message))?);
                     }
                 }
                 Effect::Persist { .. } => {} // neither half writes records

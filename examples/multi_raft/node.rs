@@ -208,7 +208,7 @@ impl Node {
             Request::Get { group } => Keyed { key: group, inner: Command::Read },
             Request::Add { group, amount } => {
                 let addition = Addition { start: self.start, sequence: self.last_sequence, amount };
-                Keyed { key: group, inner: Command::Propose(postcard::to_allocvec(&addition)?.into()) }
+                Keyed { key: group, inner: Command::Propose(postcard::to_vec(&addition)?.into()) }
             }
             Request::Replace { id } => {
                 self.begin_replacement(id);
@@ -229,7 +229,7 @@ impl Node {
             match effect {
                 Effect::Send { to, message } => self.transport.send(to, message),
                 Effect::Persist { ticket, record: Keyed { key: group, inner } } => {
-                    let record = postcard::to_allocvec(&inner)?;
+                    let record = postcard::to_vec(&inner)?;
                     let size = self.wal_sizes.entry(group).or_default();
                     size.current += record.len();
                     if size.current > CHECKPOINT_BYTES_MIN.max(2 * size.checkpoint) {
@@ -269,7 +269,7 @@ impl Node {
                 self.counters.insert(group, postcard::from_bytes(&snapshot.parts().concat())?);
             }
             Event::SnapshotNeeded { upto } => {
-                let state = postcard::to_allocvec(&self.counter(group))?.into();
+                let state = postcard::to_vec(&self.counter(group))?.into();
                 self.fleet.submit(now, Keyed { key: group, inner: Command::Compact { upto, state } });
             }
             Event::Readable { tag, .. } => self.finish(tag, group, &self.counter(group).to_string()),
@@ -316,8 +316,8 @@ impl Node {
     }
 }
 
-fn checkpoint_of(member: &RaftNode) -> postcard::Result<Vec<Vec<u8>>> {
+fn checkpoint_of(member: &RaftNode) -> Result<Vec<Vec<u8>>, Error> {
     let mut records = Vec::new();
-    member.checkpoint(&mut |record| records.push(postcard::to_allocvec(&record)));
-    records.into_iter().collect()
+    member.checkpoint(&mut |record| records.push(postcard::to_vec(&record)));
+    Ok(records.into_iter().collect::<Result<_, _>>()?)
 }

@@ -173,7 +173,7 @@ async fn write_keepalives(mut writer: WriteHalf<'_>) -> Result<(), Error> {
 }
 
 fn frame(value: &impl Serialize) -> Result<Vec<u8>, Error> {
-    let bytes = postcard::to_allocvec(value)?;
+    let bytes = postcard::to_vec(value)?;
     let length = u32::try_from(bytes.len())?;
     Ok([&length.to_be_bytes()[..], &bytes].concat())
 }

@@ -50,7 +50,7 @@ impl App<RaftNode> for Counter {
                 self.count.store(count, SeqCst);
             }
             Event::SnapshotNeeded { upto } => {
-                let state = postcard::to_allocvec(&self.count.load(SeqCst)).expect("a count can be encoded");
+                let state = postcard::to_vec(&self.count.load(SeqCst)).expect("a count can be encoded");
                 self.commands.push(Command::Compact { upto: *upto, state: state.into() });
             }
             _ => {}

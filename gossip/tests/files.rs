@@ -37,6 +37,6 @@ fn settings_survive_a_round_trip() {
         assert_eq!(json.contains(r#""address":"a:1""#), address == b"a:1");
         assert_eq!(serde_json::from_str::<Builder>(&json).unwrap(), builder);
         let both = (builder.config().clone(), builder);
-        assert_eq!(postcard::from_bytes(&postcard::to_allocvec(&both).unwrap()), Ok(both));
+        assert_eq!(postcard::from_bytes(&postcard::to_vec(&both).unwrap()), Ok(both));
     }
 }

@@ -103,8 +103,8 @@ impl Durable for Node {
     type Image = ();
     type Error = Infallible;
 
-    fn absorb(image: &mut (), record: Infallible) -> Result<(), Infallible> {
-        Member::absorb(image, record)
+    fn absorb((): &mut (), record: Infallible) -> Result<(), Infallible> {
+        match record {}
     }
 
     fn recover(config: Self::Config, (): (), seed: Seed, now: Time) -> Result<Self, Infallible> {

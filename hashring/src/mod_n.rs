@@ -72,7 +72,7 @@ impl ModN {
     fn dividend(&self, hash: KeyHash) -> u64 {
         let unused_bits = self.hashing.unused_bits();
         let is_short = hash.get().trailing_zeros() >= unused_bits; // unlike a salted hash, or the caller's own
-        let is_even = self.order.len() % 2 == 0;
+        let is_even = self.order.len().is_multiple_of(2);
         if is_short && is_even { hash.get() >> unused_bits } else { hash.get() }
     }
 

@@ -184,10 +184,11 @@ impl Register {
         }
 
         let on_disk_here = self.durable == self.latest;
-        if on_disk_here && self.stored_by.len() > self.config.members.len() / 2 {
-            if let Some(tag) = self.waiting.take() {
-                out.emit(Event::Written { tag, version: self.latest });
-            }
+        if on_disk_here
+            && self.stored_by.len() > self.config.members.len() / 2
+            && let Some(tag) = self.waiting.take()
+        {
+            out.emit(Event::Written { tag, version: self.latest });
         }
 
         if self.stored_by.len() == self.config.members.len() {

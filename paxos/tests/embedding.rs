@@ -86,7 +86,7 @@ fn no_encoded_message_or_record_exceeds_the_limit() {
     let largest = Rc::new(Cell::new(0));
     let measured = largest.clone();
     lab.lose(move |_, _, message| {
-        let encoded = postcard::to_allocvec(message).unwrap().len();
+        let encoded = postcard::to_vec(message).unwrap().len();
         assert!(encoded <= message.bytes_bound(), "{message:?} takes {encoded} bytes");
         measured.set(measured.get().max(encoded));
         false
@@ -116,7 +116,7 @@ fn no_encoded_message_or_record_exceeds_the_limit() {
     assert_eq!((status.delivered, status.counters.installs), (Index(63), 1));
     assert!((proposal_bytes_max..=LIMIT).contains(&largest.get()), "{largest:?}");
     lab.node(late).unwrap().checkpoint(&mut |record| {
-        assert!(postcard::to_allocvec(&record).unwrap().len() <= LIMIT, "{record:?}");
+        assert!(postcard::to_vec(&record).unwrap().len() <= LIMIT, "{record:?}");
     });
 }
 
@@ -157,11 +157,11 @@ fn a_configuration_file_needs_only_the_id_and_the_voters() {
     let text = |more| format!(r#"{{ "id": 1, "voters": {{ "incoming": [1, 2, 3] }}, {more} }}"#);
     let read: Config = serde_json::from_str(&text(r#""log_keep_entries": 0"#)).unwrap();
     assert_eq!(read, config(IDS[0]));
-    assert_eq!(postcard::from_bytes(&postcard::to_allocvec(&read).unwrap()), Ok(read.clone()));
+    assert_eq!(postcard::from_bytes(&postcard::to_vec(&read).unwrap()), Ok(read.clone()));
 
     let expected = registers::Config { key_bytes_max: 9, ..registers::Config::new(read.id, read.voters) };
     assert_eq!(serde_json::from_str(&text(r#""key_bytes_max": 9"#)).ok(), Some(expected.clone()));
-    assert_eq!(postcard::from_bytes(&postcard::to_allocvec(&expected).unwrap()), Ok(expected));
+    assert_eq!(postcard::from_bytes(&postcard::to_vec(&expected).unwrap()), Ok(expected));
 
     let error = |text: &str| serde_json::from_str::<Config>(text).unwrap_err().to_string();
     assert!(error(&text(r#""hartbeat": 1"#)).starts_with("unknown field `hartbeat`"));
@@ -195,9 +195,9 @@ fn joint_voters_with_the_largest_ids_fit_the_size_bound_of_their_entry() {
         let ballot = Ballot { round: u64::MAX, node: NodeId(u64::MAX) };
         let entry = Entry { ballot, payload: Payload::Voters(unnamed(voters)) };
 
-        let encoded = postcard::to_allocvec(&entry).unwrap().len();
+        let encoded = postcard::to_vec(&entry).unwrap().len();
         assert!(encoded <= entry.bytes_bound(), "{count} voters take {encoded} bytes");
-        assert!(postcard::to_allocvec(&entry.payload).unwrap().len() <= entry.payload.len());
+        assert!(postcard::to_vec(&entry.payload).unwrap().len() <= entry.payload.len());
     }
 }
 

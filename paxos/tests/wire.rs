@@ -22,7 +22,7 @@ const FORMS: [(Body, Body); 3] = [
 
 /// The bytes of a message whose body is encoded as it is.
 fn encode_as_it_is(message: &Message, body: &Body) -> Vec<u8> {
-    postcard::to_allocvec(&(message.epoch, message.ballot, message.committed, body)).expect("a message")
+    postcard::to_vec(&(message.epoch, message.ballot, message.committed, body)).expect("a message")
 }
 
 #[test]
@@ -30,7 +30,7 @@ fn a_named_kind_is_written_in_the_old_form_and_read_in_both() {
     let (_, sample) = samples::messages().next().expect("a sample");
     for (named, old) in FORMS {
         let message = Message { body: named.clone(), ..sample.clone() };
-        assert_eq!(postcard::to_allocvec(&message), Ok(encode_as_it_is(&message, &old)));
+        assert_eq!(postcard::to_vec(&message), Ok(encode_as_it_is(&message, &old)));
 
         for form in [old, named] {
             let bytes = encode_as_it_is(&message, &form);
@@ -53,7 +53,7 @@ fn voters_with_wal_ids_are_undecodable_for_the_last_release() {
         Members::new([1, 2].map(|node| Peer { node: NodeId(node), wal: WalId(wal * node) })).expect("two")
     };
     for (members, is_decodable) in [(members(0), true), (members(7), false)] {
-        let bytes = postcard::to_allocvec(&members).expect("members");
+        let bytes = postcard::to_vec(&members).expect("members");
         let text = serde_json::to_string(&members).expect("members");
         assert_eq!(postcard::from_bytes::<Members>(&bytes).as_ref(), Ok(&members));
         assert_eq!(serde_json::from_str::<Members>(&text).ok().as_ref(), Some(&members));

@@ -11,7 +11,7 @@ pub const fn coarse(silence: u64) -> u64 {
 
 /// The resolution for silences of this length.
 pub const fn grain(silence: u64) -> u64 {
-    let bits = u64::BITS - silence.leading_zeros();
+    let bits = silence.bit_width();
     1 << bits.saturating_sub(FINE_BITS)
 }
 

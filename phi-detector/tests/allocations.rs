@@ -107,7 +107,7 @@ fn a_monitor_reserves_nothing(reserved: usize) -> u64 {
             }
             // Some peers have crashed.
             let peer = rng.below(PEERS);
-            if peer % 20 == 0 {
+            if peer.is_multiple_of(20) {
                 continue;
             }
             match rng.below(200) {

@@ -75,8 +75,8 @@ fn the_last_slot_counts_like_the_others() {
 mod encoded {
     use super::{NodeId, Voters, nodes};
 
-    fn decode(sides: (&[u64], &[u64])) -> Result<Voters, postcard::Error> {
-        postcard::from_bytes(&postcard::to_allocvec(&sides)?)
+    fn decode(sides: (&[u64], &[u64])) -> Result<Voters, impl std::error::Error> {
+        postcard::from_bytes(&postcard::to_vec(&sides).expect("numbers can be encoded"))
     }
 
     #[test]
@@ -85,7 +85,7 @@ mod encoded {
             Voters::majority(nodes([3, 1, 2])).unwrap(),
             Voters::joint(nodes([1, 2, 3]), nodes([3, 4])).unwrap(),
         ] {
-            let bytes = postcard::to_allocvec(&voters).unwrap();
+            let bytes = postcard::to_vec(&voters).unwrap();
             assert_eq!(postcard::from_bytes::<Voters>(&bytes).unwrap(), voters);
         }
     }

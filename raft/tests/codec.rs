@@ -38,7 +38,7 @@ impl Arbitrary for SomeRecord {
 }
 
 fn encode(value: &impl Serialize) -> Vec<u8> {
-    postcard::to_allocvec(value).expect("encoding to memory does not fail")
+    postcard::to_vec(value).expect("encoding to memory does not fail")
 }
 
 #[track_caller]

@@ -355,7 +355,7 @@ fn a_state_of_any_size_and_content_reaches_a_new_node_in_small_messages() {
     for state in [Bytes::new(), reserved.unwrap(), (0..=255).cycle().take(10_000).collect()] {
         let mut lab = cluster(small);
         lab.lose(|_, _, message| {
-            assert!(postcard::to_allocvec(message).unwrap().len() <= 300, "{message:?}");
+            assert!(postcard::to_vec(message).unwrap().len() <= 300, "{message:?}");
             false
         });
         let upto = node(&lab, A).status().delivered;

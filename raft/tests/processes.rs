@@ -326,7 +326,7 @@ fn hello(list: &str, from: u64, to: u64) -> Vec<u8> {
         standing: Standing::Unknown,
     };
     let message = Message { envelope: Envelope::ZERO, term: Term(0), body: Body::Hello(hello) };
-    postcard::to_allocvec(&(crc32fast::hash(list.as_bytes()), NodeId(from), NodeId(to), message)).unwrap()
+    postcard::to_vec(&(crc32fast::hash(list.as_bytes()), NodeId(from), NodeId(to), message)).unwrap()
 }
 
 /// The receiver of the next response. The node's own requests are skipped.

@@ -232,9 +232,9 @@ pub(crate) fn a_node_that_was_added_again_gets_no_removal_notice() {
 
 /// Whether the message is encoded in the form that 0.1.13 cannot decode.
 fn is_addressed(message: &Message) -> bool {
-    let bytes = postcard::to_allocvec(message).unwrap();
+    let bytes = postcard::to_vec(message).unwrap();
     assert_eq!(postcard::from_bytes(&bytes).as_ref(), Ok(message));
-    bytes[postcard::to_allocvec(&message.term).unwrap().len()] == 127
+    bytes[postcard::to_vec(&message.term).unwrap().len()] == 127
 }
 
 #[test]
@@ -285,7 +285,7 @@ fn nothing_grows_while_a_thousand_learners_come_and_go() {
     let small = |builder: Builder| without_trailing_log(builder.max_message_bytes(1_400));
     let mut lab = cluster(small);
     lab.crash(D);
-    lab.lose(|_, _, message| postcard::to_allocvec(message).unwrap().len() > 1_400);
+    lab.lose(|_, _, message| postcard::to_vec(message).unwrap().len() > 1_400);
 
     let mut rng = Rng::new(1);
     let mut snapshot_bytes = None;

@@ -12,7 +12,7 @@ fn a_file_needs_only_the_settings_that_differ() {
     let defaults = Config::new(NodeId(2), Voters::majority([1, 2, 3].map(NodeId)).unwrap());
     let config = Config { heartbeat: Duration::from_millis(20), ..defaults };
     assert_eq!(serde_json::from_str::<Config>(text).unwrap(), config);
-    assert_eq!(postcard::from_bytes::<Config>(&postcard::to_allocvec(&config).unwrap()).unwrap(), config);
+    assert_eq!(postcard::from_bytes::<Config>(&postcard::to_vec(&config).unwrap()).unwrap(), config);
 
     let error = |text: &str| serde_json::from_str::<Config>(text).unwrap_err().to_string();
     assert!(error(&text.replace("heartbeat", "heartbeet")).starts_with("unknown field `heartbeet`"));

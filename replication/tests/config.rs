@@ -19,7 +19,7 @@ fn missing_fields_get_their_defaults() {
     let config = Config { give_up_after: Duration::from_secs(9), siblings_max: 4, ..defaults };
     let json = r#"{"id": 1, "members": [1, 2], "give_up_after": {"secs": 9, "nanos": 0}, "siblings_max": 4}"#;
     assert_eq!(read(json), Ok(config.clone()));
-    assert_eq!(postcard::from_bytes(&postcard::to_allocvec(&config).unwrap()), Ok(config));
+    assert_eq!(postcard::from_bytes(&postcard::to_vec(&config).unwrap()), Ok(config));
 }
 
 #[test]

@@ -18,8 +18,8 @@ fn a_list_of_any_length_is_encoded_like_a_vec_and_read_back() {
         let items: Vec<u16> = (0..length).collect();
         let few: Few<u16> = items.iter().copied().collect();
 
-        let bytes = postcard::to_allocvec(&few).unwrap();
-        assert_eq!(bytes, postcard::to_allocvec(&items).unwrap(), "{length} items");
+        let bytes = postcard::to_vec(&few).unwrap();
+        assert_eq!(bytes, postcard::to_vec(&items).unwrap(), "{length} items");
         assert_eq!(*postcard::from_bytes::<Few<u16>>(&bytes).unwrap(), *items, "{length} items");
 
         let json = serde_json::to_string(&few).unwrap();
@@ -78,7 +78,7 @@ fn a_false_length_is_not_allocated() {
         let items = SeqDeserializer::<_, value::Error>::new(FalseLength(0..length));
         assert_eq!(Few::<u16>::deserialize(items), Ok((0..length).collect()));
 
-        let mut bytes = postcard::to_allocvec(&usize::MAX).unwrap();
+        let mut bytes = postcard::to_vec(&usize::MAX).unwrap();
         bytes.extend((0..length).map(|_| 1));
         assert_decodes_like_a_vec(&bytes);
     }

@@ -91,10 +91,10 @@ impl Lab {
     }
 
     pub(crate) fn receive(&mut self, from: u64, to: u64, mut message: Message) {
-        if let Message::Ask { round, .. } | Message::Answer { round, .. } = &mut message {
-            if self.strips_marks {
-                *round &= !IS_NEW_DISK;
-            }
+        if let Message::Ask { round, .. } | Message::Answer { round, .. } = &mut message
+            && self.strips_marks
+        {
+            *round &= !IS_NEW_DISK;
         }
         if matches!(message, Message::Answer { .. }) {
             self.awaited.entry(to).or_default().remove(&from);
@@ -159,7 +159,7 @@ impl Lab {
         while let Some(at) = self.flight.iter().position(&allows) {
             assert!(self.flight.len() <= flight_max, "the messages multiply: {:?}", self.flight[at]);
             let Envelope { from, to, message } = self.flight.remove(at);
-            self.bytes += postcard::to_allocvec(&message).map_or(0, |bytes| bytes.len());
+            self.bytes += postcard::to_vec(&message).map_or(0, |bytes| bytes.len());
             self.receive(from, to, message);
         }
     }
@@ -420,7 +420,7 @@ pub(crate) fn clock(origin: Origin, count: u64) -> Clock {
 }
 
 pub(crate) fn clocks(counts: &[(Origin, u64)]) -> Clock {
-    let bytes = postcard::to_allocvec(counts).expect("an encoding has no limit");
+    let bytes = postcard::to_vec(counts).expect("an encoding has no limit");
     postcard::from_bytes(&bytes).expect("a clock")
 }
 

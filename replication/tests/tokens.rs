@@ -29,8 +29,8 @@ fn a_token_round_trips_through_bytes() {
 fn serde_encodes_a_token_as_its_bytes() {
     for seen in [Seen::default(), token()] {
         let bytes = seen.to_bytes();
-        let binary = postcard::to_allocvec(&seen).expect("an encoding");
-        assert_eq!(Ok(&binary), postcard::to_allocvec(&bytes).as_ref());
+        let binary = postcard::to_vec(&seen).expect("an encoding");
+        assert_eq!(Ok(&binary), postcard::to_vec(&bytes).as_ref());
         assert_eq!(postcard::from_bytes(&binary).as_ref(), Ok(&seen));
 
         let json = serde_json::to_string(&seen).expect("an encoding");

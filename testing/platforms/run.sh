@@ -4,19 +4,13 @@
 #   run.sh [wasm32 | cortex-m4]...   compares these targets with the native run; the default is both
 #   run.sh --sizes                   prints the heap and stack of each scenario on the Cortex-M4, and the size of the program
 #
-# It installs what it lacks, for which it needs root on Debian. Debian serves our oldest compiler with the sources of its library.
+# It needs Node.js 26. It installs what else it lacks, for which it needs root on Debian.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
-here=testing/platforms oldest=1.85 qemu=${XDG_CACHE_HOME:-$HOME/.cache}/quorate-ci/qemu
-export RUSTC=/usr/bin/rustc RUSTC_BOOTSTRAP=1 CARGO_INCREMENTAL=0 CARGO_TARGET_DIR=$PWD/target/workload
+source .ci/cross-compiler
+here=testing/platforms qemu=${XDG_CACHE_HOME:-$HOME/.cache}/quorate-ci/qemu
+export RUSTC=/usr/bin/rustc CARGO_INCREMENTAL=0 CARGO_TARGET_DIR=$PWD/target/workload
 export CARGO_TARGET_WASM32_WASIP1_LINKER=wasm-ld-19 CARGO_TARGET_THUMBV7EM_NONE_EABIHF_LINKER=ld.lld-19
-unset RUSTFLAGS
-
-install() { # packages
-  [ "$(dpkg --status "${@%=*}" 2>/dev/null | grep -c '^Status: install ok installed')" -lt $# ] || return 0
-  apt-get update -qq
-  apt-get install -y -qq --no-remove --no-install-recommends "$@" >/dev/null
-}
 
 # The emulator is only unpacked, because installing it would remove a newer qemu-utils.
 unpack_qemu() (
@@ -31,7 +25,7 @@ unpack_qemu() (
 
 # Sets `program`. Overflow checks and debug assertions are on for every target.
 compile() { # target of rustc, arguments of `cargo rustc`
-  /usr/bin/cargo rustc --locked --quiet --package quorate-platforms --target "$@"
+  /usr/bin/cargo rustc --ignore-rust-version --locked --quiet --package quorate-platforms --target "$@"
   program=$CARGO_TARGET_DIR/$1/debug/quorate-platforms
 }
 
@@ -42,7 +36,6 @@ prepare() { # target
       compile "$($RUSTC -vV | sed -n 's/^host: //p')"
       command=("$program") ;;
     wasm32)
-      install nodejs wasi-libc
       compile wasm32-wasip1 -Zbuild-std=std,panic_abort -Zbuild-std-features= -- \
         -Clink-self-contained=no -Clink-arg=/usr/lib/wasm32-wasi/crt1-command.o -L/usr/lib/wasm32-wasi
       command=(node --no-warnings "$here/wasi.mjs" "$program.wasm") ;;
@@ -89,11 +82,7 @@ print(f"{sys.argv[1]:20} heap {len(heap):9,} stack {len(stack):6,}")' "$scenario
   size "$program"
 }
 
-if ! $RUSTC --version 2>/dev/null | grep -q "^rustc $oldest\."; then
-  apt-get update -qq
-  apt-get install -y -qq --no-remove --allow-downgrades {rustc-web,cargo-web,libstd-rust-web-dev,rust-web-src}"=$oldest.*" >/dev/null
-fi
-install {cargo-web,rust-web-src}"=$oldest.*" lld-19
+install_debian_compiler
 case $* in
   --sizes) sizes ;;
   '') compare wasm32 cortex-m4 ;;

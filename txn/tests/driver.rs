@@ -185,10 +185,10 @@ pub(crate) fn serve(
     let end = lab.now() + duration;
     let mut events = Vec::new();
     while let Some((node, event)) = lab.next_event(end.since(lab.now())) {
-        if let Event::Run(run) = &event {
-            if let Some(command) = answer(run) {
-                lab.submit(node, command);
-            }
+        if let Event::Run(run) = &event
+            && let Some(command) = answer(run)
+        {
+            lab.submit(node, command);
         }
         events.push((lab.now(), event));
     }

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 fn encoded<T: Serialize + DeserializeOwned>(value: &Value) -> Vec<u8> {
     let read: T = serde_json::from_value(value.clone()).expect("the names are unchanged");
     assert_eq!(serde_json::to_value(&read).expect("it can be encoded"), *value);
-    postcard::to_allocvec(&read).expect("it can be encoded")
+    postcard::to_vec(&read).expect("it can be encoded")
 }
 
 fn position() -> Value {

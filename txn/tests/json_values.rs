@@ -226,7 +226,7 @@ fn plan_error<T: DeserializeOwned>(takes: &[&'static str]) -> String {
     }
 
     let script = Script::json("order").stage([price, paid]).stage([card]);
-    script.plan().validate().err().map(|error| error.to_string()).unwrap_or_default()
+    script.plan().validate().err().map_or_default(|error| error.to_string())
 }
 
 #[test]

@@ -12,7 +12,7 @@ use crate::driver::{CANCEL, Driver, FIRST, config, ended, lab_with_sagas, runs, 
 
 pub(crate) const NODE: NodeId = FIRST.node;
 pub(crate) const SECOND: Duration = Duration::from_secs(1);
-pub(crate) const DAY: Duration = Duration::from_secs(24 * 60 * 60);
+pub(crate) const DAY: Duration = Duration::from_hours(24);
 pub(crate) const APPROVAL: Key = Key { saga: FIRST, step: 0, undo: false };
 
 pub(crate) fn seconds(at: Time) -> u64 {
@@ -283,7 +283,7 @@ fn an_approval_is_forwarded_as_its_key_and_its_result() {
         name: String,
     }
 
-    let send = |key, name: &str| postcard::to_allocvec(&Approval { key, name: name.to_owned() }).unwrap();
+    let send = |key, name: &str| postcard::to_vec(&Approval { key, name: name.to_owned() }).unwrap();
     let script = two_approvals();
     let receive = |message: Vec<u8>| {
         let approval: Approval = postcard::from_bytes(&message).unwrap();
@@ -309,7 +309,7 @@ fn an_approval_is_forwarded_as_its_key_and_its_result() {
 fn a_result_from_outside_is_encoded_and_stored_like_that_of_a_function() {
     let script = two_approvals();
     let command = script.complete(APPROVAL, "approval", &"ann".to_owned()).unwrap();
-    let encoded = postcard::to_allocvec(&Some("ann")).unwrap();
+    let encoded = postcard::to_vec(&Some("ann")).unwrap();
     assert!(matches!(&command, Command::Complete { result, .. } if *result == encoded), "{command:?}");
 
     let mut driver = with_pending_approvals(&script);

@@ -138,7 +138,7 @@ pub(crate) fn every_prefix_and_checkpoint_gives_the_same_saga_and_outcome() {
 
         let prefixes = (0..=first.wal.len()).map(|length| first.wal[..length].to_vec());
         for wal in prefixes.chain(checkpoints) {
-            let stored = postcard::to_allocvec(&wal).unwrap();
+            let stored = postcard::to_vec(&wal).unwrap();
             let mut driver = Driver::recover(trip(), postcard::from_bytes(&stored).unwrap()).unwrap();
             drive(&mut driver, &start("t1"), way);
 
@@ -274,7 +274,7 @@ fn new_records() -> Vec<Record> {
 fn the_records_of_ids_keep_their_encoding() {
     let mut lines = Vec::new();
     for record in new_records() {
-        let bytes = postcard::to_allocvec(&record).unwrap();
+        let bytes = postcard::to_vec(&record).unwrap();
         let hex: Vec<_> = bytes.iter().map(|byte| format!("{byte:02x}")).collect();
         lines.push(format!("{} {}", hex.concat(), serde_json::to_string(&record).unwrap()));
     }

@@ -25,8 +25,8 @@ const WORK_PER_CALL: Duration = Duration::from_millis(500);
 /// Sagas start at this interval throughout.
 const INTERVAL: Duration = Duration::from_secs(2);
 const OUTAGE_BEGINS: Duration = MINUTE;
-const OUTAGE_ENDS: Duration = Duration::from_secs(11 * 60);
-const END: Duration = Duration::from_secs(30 * 60);
+const OUTAGE_ENDS: Duration = Duration::from_mins(11);
+const END: Duration = Duration::from_mins(30);
 
 struct Load {
     /// One for each stage. They all call the same service.

@@ -11,8 +11,8 @@ use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use crate::driver::{Driver, config};
 
 const MINUTE: Duration = Duration::from_secs(60);
-const HOUR: Duration = Duration::from_secs(60 * 60);
-const YEAR: Duration = Duration::from_secs(365 * 24 * 60 * 60);
+const HOUR: Duration = Duration::from_hours(1);
+const YEAR: Duration = Duration::from_hours(365 * 24);
 
 fn orders() -> Config {
     config(Plan::new("order").stage([Step::pivot("pay")]))
@@ -212,7 +212,7 @@ pub(crate) fn of_results_that_are_too_large_only_the_success_is_remembered() {
 
     let emitted = driver.finish(|run| script.execute_now((), run)).unwrap();
     assert_eq!(script.result::<Vec<String>>(&emitted, "page").unwrap().len(), 3);
-    assert!(postcard::to_allocvec(driver.wal.last().unwrap()).unwrap().len() < 100);
+    assert!(postcard::to_vec(driver.wal.last().unwrap()).unwrap().len() < 100);
 
     for _ in ["before a restart", "after it"] {
         let results = driver.node.machine().outcome("a").unwrap().as_ref().unwrap();

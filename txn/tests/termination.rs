@@ -97,10 +97,10 @@ fn outcomes_of(lab: &mut Lab<Commit>, wanted: Txn, millis: u64) -> Vec<(NodeId, 
             comply(lab, id, &event);
         }
 
-        if let Event::Finish { txn, outcome } = event {
-            if txn == wanted {
-                outcomes.push((id, outcome));
-            }
+        if let Event::Finish { txn, outcome } = event
+            && txn == wanted
+        {
+            outcomes.push((id, outcome));
         }
     }
     outcomes

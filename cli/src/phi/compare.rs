@@ -100,7 +100,7 @@ fn table(summaries: &[Summary]) -> Vec<String> {
     columns[0] = Align::Left;
 
     // All models have seen the same heartbeats, so the first one describes them.
-    let mut lines = summaries.first().map(Summary::trace_lines).unwrap_or_default();
+    let mut lines = summaries.first().map_or_default(Summary::trace_lines);
     lines.extend(aligned(columns, &rows));
     lines
 }

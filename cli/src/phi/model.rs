@@ -50,7 +50,7 @@ impl ModelName {
 
     /// The name on the command line.
     pub(super) fn text(self) -> String {
-        self.to_possible_value().map(|value| value.get_name().to_owned()).unwrap_or_default()
+        self.to_possible_value().map_or_default(|value| value.get_name().to_owned())
     }
 }
 

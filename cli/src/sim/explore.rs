@@ -81,7 +81,7 @@ fn summary<'a>(machine: &'static str, exploration: &'a Exploration, elapsed: Dur
         coverage: exploration.coverage.iter().collect(),
         violated: counterexample.map(|counterexample| counterexample.breach.invariant),
         why: counterexample.map(|counterexample| counterexample.breach.why.as_str()),
-        play: counterexample.map(|counterexample| counterexample.play.as_slice()).unwrap_or_default(),
+        play: counterexample.map_or_default(|counterexample| counterexample.play.as_slice()),
     }
 }
 

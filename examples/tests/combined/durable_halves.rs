@@ -186,7 +186,7 @@ fn an_error_of_a_half_works_with_the_question_mark() {
 #[test]
 fn the_encoding_is_the_half_and_then_its_value() {
     let values: [Either<u8, u8>; 2] = [First(7), Second(7)];
-    assert_eq!(postcard::to_allocvec(&values).unwrap(), [0, 7, 1, 7]);
+    assert_eq!(postcard::to_vec(&values).unwrap(), [0, 7, 1, 7]);
     assert_eq!(serde_json::to_string(&values).unwrap(), r#"[{"First":7},{"Second":7}]"#);
     assert_eq!(postcard::from_bytes(&[0, 7, 1, 7]), Ok(values));
 }

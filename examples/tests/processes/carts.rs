@@ -118,7 +118,7 @@ pub(crate) fn bad_lines_get_a_message_and_bad_datagrams_are_dropped() {
         let mut values = Values::new();
         values.update(&values.context(), (NodeId(9), 9), "stray".to_owned()).unwrap();
         let message = Either::<(), _>::Second(Message::Repair { key: "cart".to_owned(), values });
-        postcard::to_allocvec(&(label, NodeId(from), NodeId(to), message)).unwrap()
+        postcard::to_vec(&(label, NodeId(from), NodeId(to), message)).unwrap()
     };
     let mut datagrams = vec![repair("another cluster", 9, 0), repair("dynamo", 9, 5), repair("dynamo", 0, 0)];
     let valid = repair("dynamo", 9, 0);

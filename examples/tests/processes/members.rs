@@ -486,7 +486,7 @@ pub(crate) fn bad_datagrams_and_connections_are_dropped() {
     let mut cluster = Cluster::with_voters(&[1]);
     let (_, id) = cluster.connect(1);
     let socket = UdpSocket::bind("127.0.0.1:0").unwrap();
-    let empty = postcard::to_allocvec(&(PROTOCOL, id, true)).unwrap();
+    let empty = postcard::to_vec(&(PROTOCOL, id, true)).unwrap();
     for length in 0..=empty.len() {
         socket.send_to(&empty[..length], &cluster.addresses[1]).unwrap();
     }

@@ -176,7 +176,7 @@ impl Membership {
         // The requester lists no member of an empty bucket, but it keeps the addresses of the dead.
         gone.retain(|row| row.status == Status::Down || checksums[row.bucket()] != 0);
         // The latest departures are the likeliest to be missed, but the others need their turn too.
-        if begin % 2 == 0 {
+        if begin.is_multiple_of(2) {
             gone.sort_by_cached_key(|row| Reverse(self.departed.since(row.id)));
         }
 

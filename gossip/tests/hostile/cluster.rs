@@ -41,7 +41,7 @@ impl Cluster {
             marks: Marks::new(),
             state_bytes_max,
             tombstone_ttl,
-            forget_after: Duration::from_secs(24 * 3_600),
+            forget_after: Duration::from_hours(24),
             in_flight: BTreeMap::new(),
             oracles: BTreeMap::new(),
             serial: 0,

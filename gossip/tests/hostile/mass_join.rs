@@ -33,7 +33,7 @@ pub(super) fn run(seed: u64) -> Marks {
     cluster.run(10 + rng.below(50));
 
     // A crash stalls the first broadcast, so that many later ones can overtake it.
-    let is_stalled = depth::is_full() && seed % 3 == 0;
+    let is_stalled = depth::is_full() && seed.is_multiple_of(3);
     if is_stalled {
         cluster.lab.crash(NodeId(all));
     }

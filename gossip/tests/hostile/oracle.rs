@@ -80,10 +80,10 @@ impl Oracle {
     }
 
     pub(super) fn on_send(&mut self, message: &Message, marks: &mut Marks) {
-        if let Body::Keys { after, entries, .. } = &message.body {
-            if entries.first().is_some_and(|watermark| watermark.at == *after) {
-                marks.insert(RESYNCS);
-            }
+        if let Body::Keys { after, entries, .. } = &message.body
+            && entries.first().is_some_and(|watermark| watermark.at == *after)
+        {
+            marks.insert(RESYNCS);
         }
 
         // Only the end of a search for changes that free memory makes a member ask for earlier versions.

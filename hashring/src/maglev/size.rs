@@ -81,7 +81,7 @@ const fn smallest_divisor(number: u32) -> Option<u32> {
     }
     let mut divisor = 2;
     while divisor * divisor <= number {
-        if number % divisor == 0 {
+        if number.is_multiple_of(divisor) {
             return Some(divisor);
         }
         divisor += 1;

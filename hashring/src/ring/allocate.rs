@@ -67,7 +67,7 @@ impl Ring {
 
         let mut owners = Vec::new();
         for (rank, (index, node)) in (0..).zip(self.nodes.by_name()) {
-            let arcs = arcs.get_mut(index.index()).map(mem::take).unwrap_or_default();
+            let arcs = arcs.get_mut(index.index()).map_or_default(mem::take);
             let share = arcs.iter().map(|arc| arc.length).sum();
             owners.push(Owner { share, weight: node.weight(), rank: Reverse(rank), arcs });
         }

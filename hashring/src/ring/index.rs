@@ -87,7 +87,7 @@ impl Index {
         let start = self.overflow.get(at).map_or(slots, |entry| entry.start as usize);
         // The last bucket of a group ends where the next group starts.
         let end = match self.overflow.get(at + 1) {
-            Some(next) if (bucket + 1) % GROUP != 0 => next.start as usize,
+            Some(next) if !(bucket + 1).is_multiple_of(GROUP) => next.start as usize,
             _ => self.groups.get(bucket / GROUP + 1).map_or(slots, |&next| start_of(next)),
         };
         start..end

@@ -47,6 +47,6 @@ fn complete_settings_are_read_in_every_form() {
     }
     let spec = SlotSpec { hashing: Hashing::keyed([1, 2]), count: 7, copies: 2, apart: Some(1), tags: true };
     let both = (node, spec);
-    assert_eq!(postcard::from_bytes(&postcard::to_allocvec(&both).unwrap()).as_ref(), Ok(&both));
+    assert_eq!(postcard::from_bytes(&postcard::to_vec(&both).unwrap()).as_ref(), Ok(&both));
     assert_eq!(from_str::<(Node, SlotSpec)>(&serde_json::to_string(&both).unwrap()).unwrap(), both);
 }

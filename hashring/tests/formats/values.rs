@@ -74,8 +74,7 @@ fn plans_with_numbers_of_128_bits_are_still_read() {
     let text = r#"{"version":"plan/1","old":17584448521769631059,"new":16389167623358372597,"all":18446744073709551616,"unavoidable":9223372036854775809,"minimum":[1,2],"changes":[{"region":{"after":1,"to":9223372036854775810},"old":["a"],"new":["b"]}]}"#;
     let bytes = "06706c616e2f31d3fae2f9b9d8a084f401f5b5ef94eba381b9e30180808080808080808002818080808080808080010102010182808080808080808001010161010162";
     let plan = plan_of_rings();
-    let written: Vec<_> =
-        postcard::to_allocvec(&plan).unwrap().iter().map(|byte| format!("{byte:02x}")).collect();
+    let written: Vec<_> = postcard::to_vec(&plan).unwrap().iter().map(|byte| format!("{byte:02x}")).collect();
     assert_eq!(written.concat(), bytes);
     assert_eq!(serde_json::from_str::<Plan<HashSpan>>(text).unwrap(), plan);
     let fraction = serde_json::from_str::<Fraction>("[18446744073709551617,36893488147419103232]");

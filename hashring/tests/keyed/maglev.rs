@@ -37,7 +37,7 @@ fn maglev_agrees_with_envoy() {
 /// With a composite number of slots, a node's steps may miss some of them, and the table might never be full.
 #[test]
 fn a_table_has_a_prime_number_of_slots() {
-    let is_prime = |number: u32| number > 1 && (2..number).all(|divisor| number % divisor != 0);
+    let is_prime = |number: u32| number > 1 && (2..number).all(|divisor| !number.is_multiple_of(divisor));
     for number in 0..2_000 {
         assert_eq!(MaglevSize::new(number).is_ok(), is_prime(number), "{number} slots");
 

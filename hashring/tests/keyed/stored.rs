@@ -15,7 +15,7 @@ fn comes_back<T: Serialize + DeserializeOwned + PartialEq + Debug>(table: &T) {
     let json = serde_json::to_string(table).unwrap();
     let read: T = serde_json::from_str(&json).expect(&json);
     assert_eq!(&read, table, "{json}");
-    let bytes = postcard::to_allocvec(table).unwrap();
+    let bytes = postcard::to_vec(table).unwrap();
     let read: T = postcard::from_bytes(&bytes).expect(&json);
     assert_eq!(&read, table, "{json}");
 }
@@ -195,9 +195,9 @@ fn an_anchor_whose_removed_bucket_is_out_of_range_is_rejected() {
     anchor.remove("b").unwrap();
 
     // The encoding ends with the list of removed buckets.
-    let mut bytes = postcard::to_allocvec(&anchor).unwrap();
+    let mut bytes = postcard::to_vec(&anchor).unwrap();
     assert_eq!(bytes.pop(), Some(1));
-    bytes.extend(postcard::to_allocvec(&u32::MAX).unwrap());
+    bytes.extend(postcard::to_vec(&u32::MAX).unwrap());
 
     let decoded = postcard::from_bytes::<Anchor>(&bytes);
     assert!(decoded.is_err(), "{decoded:?}");

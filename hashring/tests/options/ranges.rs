@@ -26,7 +26,7 @@ fn check<K: Ord + Value>(key: fn(i64) -> K) {
         let new = map(key, nodes + 1, 5);
         through_both(&old);
 
-        let plan = Plan::between_keyed_ranges(&old, &new, |key| postcard::to_allocvec(key).unwrap()).unwrap();
+        let plan = Plan::between_keyed_ranges(&old, &new, |key| postcard::to_vec(key).unwrap()).unwrap();
         for key in (0..110).map(key) {
             let before = set(old.locate(&key).value);
             let after = set(new.locate(&key).value);

@@ -66,7 +66,7 @@ fn round_trip<T: Serialize + DeserializeOwned>(value: &T, rng: &mut Rng) -> T {
     if rng.below(2) == 0 {
         serde_json::from_str(&serde_json::to_string(value).unwrap()).unwrap()
     } else {
-        postcard::from_bytes(&postcard::to_allocvec(value).unwrap()).unwrap()
+        postcard::from_bytes(&postcard::to_vec(value).unwrap()).unwrap()
     }
 }
 

@@ -52,7 +52,7 @@ fn a_hot_range_is_cut_where_the_load_is() {
                 0 => a,
                 1 => a.max(b),
                 2 => a.min(b),
-                _ => a % 100 + if b % 3 == 0 { 0 } else { 1 << 40 },
+                _ => a % 100 + if b.is_multiple_of(3) { 0 } else { 1 << 40 },
             }
         };
         let mut load = LoadSplit::new(limits, seed).unwrap();

@@ -127,7 +127,7 @@ pub enum Op {
 pub fn step(map: &mut Map, model: &mut Model, op: Op) -> Result<(), String> {
     let pick = |number: u8| RangeId::new(u64::from(number) % (model.next + 1));
     let seen = |id: RangeId, stale: bool| {
-        let mut epoch = model.ranges.get(&id).map(|(epoch, _)| *epoch).unwrap_or_default();
+        let mut epoch = model.ranges.get(&id).map_or_default(|(epoch, _)| *epoch);
         if stale {
             epoch.version = epoch.version.saturating_sub(1);
         }

@@ -201,7 +201,7 @@ fn execute_with_outage(plan: &Plan<u32>, healthy_waves: usize, dead: &[&str]) ->
     }
 
     // Another process finishes the plan when the nodes return.
-    let stored = postcard::to_allocvec(&progress).unwrap();
+    let stored = postcard::to_vec(&progress).unwrap();
     let mut progress: Progress = postcard::from_bytes(&stored).unwrap();
     progress.restart();
     assert!(degraded.ready(&progress).unwrap().iter().all(|step| step.action == Action::Add));

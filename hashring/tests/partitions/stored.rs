@@ -16,7 +16,7 @@ use super::{
 
 fn returns<T: Serialize + DeserializeOwned + PartialEq + Debug>(value: &T) -> String {
     let json = serde_json::to_string(value).unwrap();
-    let bytes = postcard::to_allocvec(value).unwrap();
+    let bytes = postcard::to_vec(value).unwrap();
     let one = serde_json::from_str::<T>(&json);
     let two = postcard::from_bytes::<T>(&bytes);
     assert_eq!(one.as_ref().ok(), Some(value), "{value:?} comes back as {one:?}");

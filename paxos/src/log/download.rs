@@ -176,7 +176,7 @@ impl Download {
 
     /// Ends the transfer of a snapshot whose chunks have all arrived.
     pub(crate) fn take_chunks(&mut self) -> Vec<Bytes> {
-        self.partial.take().map(|partial| partial.held.into_chunks()).unwrap_or_default()
+        self.partial.take().map_or_default(|partial| partial.held.into_chunks())
     }
 
     /// Frees an incomplete snapshot if the log is now committed up to its last entry.

@@ -209,9 +209,10 @@ mod encoding {
     }
 
     fn decode(Encoded { incoming, outgoing }: Encoded) -> Result<Members, QuorumError> {
-        if incoming.is_empty() && outgoing.len() % 2 == 0 {
-            let pairs = outgoing.chunks_exact(2);
-            return Members::new(pairs.map(|pair| Peer { node: pair[0], wal: WalId(pair[1].0) }));
+        if incoming.is_empty()
+            && let (pairs, []) = outgoing.as_chunks()
+        {
+            return Members::new(pairs.iter().map(|&[node, wal]| Peer { node, wal: WalId(wal.0) }));
         }
 
         let voters = if outgoing.is_empty() {

@@ -129,10 +129,10 @@ impl Disk {
     /// Removes and returns the oldest record that an acknowledgement of `upto` covers.
     fn next_covered(&mut self, upto: Ticket) -> Option<Unsynced> {
         let (ticket, durable) = pop_front_if(&mut self.unsynced, |(ticket, _)| *ticket <= upto)?;
-        if let Unsynced::Register { key, .. } = &durable {
-            if self.latest.get(key) == Some(&ticket) {
-                self.latest.remove(key);
-            }
+        if let Unsynced::Register { key, .. } = &durable
+            && self.latest.get(key) == Some(&ticket)
+        {
+            self.latest.remove(key);
         }
         Some(durable)
     }

@@ -45,7 +45,7 @@ fn bisect(holds: impl Fn(f64) -> bool) -> (f64, f64) {
     let mut low = 0.0;
     let mut high = DECADES_MAX;
     for _ in 0..HALVINGS {
-        let middle = 0.5 * (low + high);
+        let middle = f64::midpoint(low, high);
         if holds(middle) {
             low = middle;
         } else {

@@ -97,7 +97,7 @@ impl<M> Config<M> {
     /// The maximum number of watched peers.
     pub const PEERS_MAX: usize = 1 << 24;
     /// The maximum of `beat` and `stall`.
-    pub const SPAN_MAX: Duration = Duration::from_secs(24 * 3600);
+    pub const SPAN_MAX: Duration = Duration::from_hours(24);
 
     /// The default settings: a heartbeat per second in batches of 64, and a node counts as paused if a step
     /// is a second late. If the model expects another interval, set `beat` and `stall` too, or use

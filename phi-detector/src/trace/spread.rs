@@ -49,7 +49,7 @@ pub enum Spread {
 
 impl Spread {
     /// The maximum duration.
-    pub const LONGEST: Duration = Duration::from_secs(24 * 3600);
+    pub const LONGEST: Duration = Duration::from_hours(24);
 
     pub(super) fn check(&self) -> Result<(), TraceError> {
         let span = match *self {

@@ -74,10 +74,10 @@ impl OwnClock {
             if let Effect::Emit(Event::Stalled { late }) = effect {
                 reported = Some(*late);
             }
-            if let Effect::Emit(Event::Refused { refusal: Refusal::TooLong { span, max }, .. }) = effect {
-                if *max != self.awake() {
-                    return Err(format!("a pause of {span:?} is rejected after {:?}", self.awake()));
-                }
+            if let Effect::Emit(Event::Refused { refusal: Refusal::TooLong { span, max }, .. }) = effect
+                && *max != self.awake()
+            {
+                return Err(format!("a pause of {span:?} is rejected after {:?}", self.awake()));
             }
         }
 

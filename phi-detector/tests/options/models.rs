@@ -62,7 +62,7 @@ fn with_window(window: Window, interval: Duration) -> Vec<AnyModel> {
     }
 
     let mut deviations = deviations(interval);
-    if interval.as_nanos() % unit != 0 {
+    if !interval.as_nanos().is_multiple_of(unit) {
         deviations.retain(|deviation| deviation.as_nanos() > unit);
     }
 

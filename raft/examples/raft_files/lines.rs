@@ -45,7 +45,7 @@ impl Lines {
     }
 
     pub(crate) fn manifest(&self) -> Result<Vec<u8>> {
-        Ok(postcard::to_allocvec(&self.manifest)?)
+        Ok(postcard::to_vec(&self.manifest)?)
     }
 
     /// Raft delivers its snapshot again at each start, so a fetch that a crash has interrupted continues here.

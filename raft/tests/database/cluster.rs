@@ -309,7 +309,7 @@ impl Cluster {
         let write = self.lab.submit(id, Command::Propose(proposal));
         self.history.open_writes.insert(write, number);
 
-        if number % 4 == 0 {
+        if number.is_multiple_of(4) {
             let read = self.lab.submit(id, Command::Read);
             self.history.open_reads.insert(read, self.history.acknowledged);
         }

@@ -40,7 +40,7 @@ impl History {
     }
 
     pub(super) fn last_state(&self) -> State {
-        self.log.last().map(|entry| entry.state).unwrap_or_default()
+        self.log.last().map_or_default(|entry| entry.state)
     }
 
     /// Checks an event of a node whose database has this state after it.

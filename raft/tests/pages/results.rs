@@ -42,7 +42,7 @@ impl Server {
 
     fn propose(&mut self, amount: u64, submit: impl FnOnce(Command) -> Tag) -> Result<Tag> {
         self.last_sequence += 1;
-        let data = postcard::to_allocvec(&(self.start, self.last_sequence, amount))?;
+        let data = postcard::to_vec(&(self.start, self.last_sequence, amount))?;
         let tag = submit(Command::Propose(data.into()));
 
         self.unanswered.insert(self.last_sequence, tag);

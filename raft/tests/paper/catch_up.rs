@@ -263,8 +263,8 @@ pub(crate) fn a_slow_link_carries_each_chunk_once() {
         if beat % 4 == 0 && link.front().and_then(chunk_of).is_some() {
             chunks += 1;
             lab.deliver(link.pop_front().expect("a chunk"));
-        } else if link.front().is_some_and(|packet| chunk_of(packet).is_none()) {
-            lab.deliver(link.pop_front().expect("another message"));
+        } else if let Some(other) = link.pop_front_if(|packet| chunk_of(packet).is_none()) {
+            lab.deliver(other);
         }
         while let Some(packet) = lab.next() {
             if packet.to == id(3) { link.push_back(packet) } else { lab.deliver(packet) }

@@ -376,11 +376,11 @@ impl Store {
 
     pub(crate) fn on_download_persisted(&mut self, now: Time, upto: Ticket, out: &mut OutboxOf<Self>) {
         let Some(download) = &mut self.download else { return };
-        if let Some((ticket, at)) = download.timed {
-            if ticket <= upto {
-                download.pace.sync_takes = now.since(at);
-                download.timed = None;
-            }
+        if let Some((ticket, at)) = download.timed
+            && ticket <= upto
+        {
+            download.pace.sync_takes = now.since(at);
+            download.timed = None;
         }
 
         if download.unsynced.is_some_and(|ticket| ticket <= upto) {

@@ -205,11 +205,11 @@ impl GapRequests {
         }
 
         // A longer wait would cost more time than a request.
-        if let Some(timed) = self.timed {
-            if timed.gap.overlaps(delta) {
-                self.backoff = self.backoff.min(now.since(timed.at));
-                self.timed = None;
-            }
+        if let Some(timed) = self.timed
+            && timed.gap.overlaps(delta)
+        {
+            self.backoff = self.backoff.min(now.since(timed.at));
+            self.timed = None;
         }
     }
 }

@@ -55,10 +55,10 @@ impl Store {
             self.request_pushes(now, slot, out);
         }
         self.request_lost_chunks(now, out);
-        if self.download.is_none() {
-            if let Some(slot) = self.choose_sender(now) {
-                self.start_download(now, slot, out);
-            }
+        if self.download.is_none()
+            && let Some(slot) = self.choose_sender(now)
+        {
+            self.start_download(now, slot, out);
         }
 
         let of_peers = self.peers.iter().flat_map(Peer::gap_requests);

@@ -12,8 +12,8 @@ use tokio::{
 /// How often the files are read. Connections may last for months, so nothing else would notice a renewal.
 const CHECK_EVERY: Duration = Duration::from_secs(5);
 /// The limits of the interval between two expiry warnings.
-const WARNING_INTERVAL_MIN: Duration = Duration::from_secs(10 * 60);
-const WARNING_INTERVAL_MAX: Duration = Duration::from_secs(24 * 60 * 60);
+const WARNING_INTERVAL_MIN: Duration = Duration::from_mins(10);
+const WARNING_INTERVAL_MAX: Duration = Duration::from_hours(24);
 
 /// A certificate that a node presents. The store uses this too. It is not part of the stable API.
 #[derive(Clone, Debug)]

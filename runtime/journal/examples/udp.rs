@@ -36,10 +36,10 @@ pub(crate) fn run(id: NodeId, nodes: &BTreeMap<NodeId, SocketAddr>) -> Result<()
     let mut waiting = None;
     while let Some(output) = node.next_output()? {
         let before = mem::replace(&mut waiting, node.visit(|raft, _| raft.waiting()));
-        if waiting != before {
-            if let Some(reason) = waiting {
-                eprintln!("{reason}");
-            }
+        if waiting != before
+            && let Some(reason) = waiting
+        {
+            eprintln!("{reason}");
         }
         match output {
             Output::Send { to, message } => {

@@ -306,10 +306,10 @@ fn read_journals(
 
         let journal = JournalFile::check(path, generation, file, first, synced)?;
         // Only the last journal may have a torn tail.
-        if next.is_some() {
-            if let Some(offset) = journal.torn_offset() {
-                return Err(JournalFolderError::Unfinished { path: journal.path, offset });
-            }
+        if next.is_some()
+            && let Some(offset) = journal.torn_offset()
+        {
+            return Err(JournalFolderError::Unfinished { path: journal.path, offset });
         }
 
         first = journal.sequence_next();

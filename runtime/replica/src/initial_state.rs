@@ -37,7 +37,7 @@ impl InitialState {
             forms.push(Stored::Snapshot(snapshot.to_vec()));
         }
         forms.extend(checksum(snapshot).map(Stored::Checksum));
-        Self { forms: forms.iter().flat_map(postcard::to_allocvec).map(Bytes::from).collect(), bytes_max }
+        Self { forms: forms.iter().flat_map(postcard::to_vec).map(Bytes::from).collect(), bytes_max }
     }
 
     /// Adds the most exact form that fits to an entry with names.

@@ -65,7 +65,7 @@ fn has_shifted_fields(written: &Encoded, read: &Encoded) -> bool {
 #[inline]
 pub fn is_misread<T: Serialize + DeserializeOwned>(written: &T, read: &T) -> bool {
     let Some(shape) = shape_at_risk(written) else { return false };
-    is_shape_misread(shape, || postcard::to_allocvec(written).unwrap_or_default(), read)
+    is_shape_misread(shape, || postcard::to_vec(written).unwrap_or_default(), read)
 }
 
 /// Whether `bytes`, the encoding of `written`, decode as another value. It does not decode plain data.
@@ -98,19 +98,19 @@ pub(crate) fn is_shape_misread<T: Serialize + DeserializeOwned>(
 
 #[cold]
 fn fails_further_trips<T: Serialize + DeserializeOwned>(written: &Encoded, read: &T, shape: Shape) -> bool {
-    let Ok(mut bytes) = postcard::to_allocvec(read) else { return false };
+    let Ok(mut bytes) = postcard::to_vec(read) else { return false };
     let read = Encoded { shape, bytes: bytes.clone() };
     is_accident(written, &read, &mut || {
         let value = decode::<T>(&bytes)?;
         let shape = Shape::of(&value)?;
-        bytes = postcard::to_allocvec(&value).ok()?;
+        bytes = postcard::to_vec(&value).ok()?;
         Some(shape)
     })
 }
 
 /// Whether a value can be encoded and decoded, and is not misread.
 pub(crate) fn reads_back<T: Serialize + DeserializeOwned>(value: &T) -> bool {
-    let Ok(bytes) = postcard::to_allocvec(value) else { return false };
+    let Ok(bytes) = postcard::to_vec(value) else { return false };
     decode(&bytes).is_some_and(|read| !is_misread(value, &read))
 }
 

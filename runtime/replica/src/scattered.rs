@@ -1,13 +1,15 @@
 //! Decodes a value from several chunks without joining them, which would copy the whole state.
 
 use alloc::{vec, vec::Vec};
-use core::{cell::OnceCell, slice};
+use core::{cell::OnceCell, convert::Infallible, slice};
 
-use postcard::{Deserializer, Error::DeserializeUnexpectedEnd, de_flavors::Flavor};
+use postcard::{Deserializer, DeserializerError, UnexpectedEnd, de_flavors::Flavor};
 use serde::de::DeserializeOwned;
 
 /// Returns the value, and the number of bytes that follow it.
-pub(crate) fn decode<T: DeserializeOwned>(chunks: &[&[u8]]) -> postcard::Result<(T, usize)> {
+pub(crate) fn decode<T: DeserializeOwned>(
+    chunks: &[&[u8]],
+) -> Result<(T, usize), DeserializerError<UnexpectedEnd, Infallible>> {
     let (current, later) = chunks.split_first().unwrap_or((&EMPTY, &[]));
     let copies = vec![OnceCell::new(); later.len()];
     let later_bytes = later.iter().map(|chunk| chunk.len()).sum();
@@ -55,17 +57,18 @@ impl<'a> Input<'a> {
 
 impl<'a> Flavor<'a> for Input<'a> {
     type Remainder = usize;
-    type Source = ();
+    type PopError = UnexpectedEnd;
+    type FinalizeError = Infallible;
 
     #[inline]
-    fn pop(&mut self) -> postcard::Result<u8> {
+    fn pop(&mut self) -> Result<u8, UnexpectedEnd> {
         Ok(self.try_take_n(1)?[0])
     }
 
     #[inline]
-    fn try_take_n(&mut self, length: usize) -> postcard::Result<&'a [u8]> {
+    fn try_take_n(&mut self, length: usize) -> Result<&'a [u8], UnexpectedEnd> {
         let Some((taken, rest)) = self.current.split_at_checked(length) else {
-            return self.take_across_chunks(length).ok_or(DeserializeUnexpectedEnd);
+            return self.take_across_chunks(length).ok_or(UnexpectedEnd);
         };
         self.current = rest;
         Ok(taken)
@@ -75,7 +78,7 @@ impl<'a> Flavor<'a> for Input<'a> {
         Some(self.unread_bytes())
     }
 
-    fn finalize(self) -> postcard::Result<usize> {
+    fn finalize(self) -> Result<usize, Infallible> {
         Ok(self.unread_bytes())
     }
 }

@@ -7,10 +7,11 @@
 
 use core::fmt::Display;
 
-use postcard::{Error, Result, ser_flavors::Size};
 use serde::{Serialize, Serializer, ser};
 
-use crate::applier::without_panic;
+use crate::{applier::without_panic, spill::EncodeError};
+
+type Result<T> = core::result::Result<T, EncodeError>;
 
 /// How many bits a name sets in [`Shape::omitted_names`].
 const BITS_PER_NAME: usize = 4;
@@ -61,7 +62,7 @@ impl Shape {
         let omitted_before = self.omitted;
         value.serialize(&mut *self)?;
         if self.omitted > omitted_before {
-            self.bytes += postcard::serialize_with_flavor(value, Size::default())?;
+            self.bytes += postcard::serialized_size(value)?;
         }
         Ok(())
     }
@@ -133,7 +134,7 @@ macro_rules! scalars {
 
 impl Serializer for &mut Shape {
     type Ok = ();
-    type Error = Error;
+    type Error = EncodeError;
     type SerializeSeq = Self;
     type SerializeTuple = Self;
     type SerializeTupleStruct = Self;
@@ -233,7 +234,7 @@ macro_rules! unnamed_elements {
     ($trait:ident, $method:ident) => {
         impl ser::$trait for &mut Shape {
             type Ok = ();
-            type Error = Error;
+            type Error = EncodeError;
 
             #[inline]
             fn $method<T: Serialize + ?Sized>(&mut self, value: &T) -> Result<()> {
@@ -258,7 +259,7 @@ macro_rules! named_fields {
     ($trait:ident) => {
         impl ser::$trait for &mut Shape {
             type Ok = ();
-            type Error = Error;
+            type Error = EncodeError;
 
             #[inline]
             fn serialize_field<T: Serialize + ?Sized>(&mut self, name: Name, value: &T) -> Result<()> {
@@ -285,7 +286,7 @@ named_fields!(SerializeStructVariant);
 
 impl ser::SerializeMap for &mut Shape {
     type Ok = ();
-    type Error = Error;
+    type Error = EncodeError;
 
     #[inline]
     fn serialize_key<T: Serialize + ?Sized>(&mut self, value: &T) -> Result<()> {

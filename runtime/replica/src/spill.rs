@@ -2,10 +2,13 @@
 //! first or starting over would cost more than a copy of its bytes.
 
 use alloc::vec::Vec;
-use core::mem;
+use core::{convert::Infallible, mem};
 
-use postcard::ser_flavors::Flavor;
+use postcard::{SerializerError, ser_flavors::Flavor};
 use serde::Serialize;
+
+/// Why postcard cannot encode a value into a buffer that grows.
+pub(crate) type EncodeError = SerializerError<Infallible, Infallible>;
 
 /// Most values fit into this many bytes.
 const STACK_BYTES: usize = 256;
@@ -32,7 +35,7 @@ impl SpillBuffer {
     /// # Errors
     /// If it cannot be serialized.
     #[inline]
-    pub(crate) fn encode(&mut self, value: &impl Serialize) -> postcard::Result<()> {
+    pub(crate) fn encode(&mut self, value: &impl Serialize) -> Result<(), EncodeError> {
         postcard::serialize_with_flavor(value, self)
     }
 
@@ -100,15 +103,17 @@ impl SpillBuffer {
 
 impl Flavor for &mut SpillBuffer {
     type Output = ();
+    type PushError = Infallible;
+    type FinalizeError = Infallible;
 
     #[inline]
-    fn try_push(&mut self, byte: u8) -> postcard::Result<()> {
+    fn try_push(&mut self, byte: u8) -> Result<(), Infallible> {
         self.put_byte(byte);
         Ok(())
     }
 
     #[inline]
-    fn try_extend(&mut self, bytes: &[u8]) -> postcard::Result<()> {
+    fn try_extend(&mut self, bytes: &[u8]) -> Result<(), Infallible> {
         // Most numbers and lengths take one byte, which needs no call of `memcpy`.
         if let [byte] = bytes {
             return self.try_push(*byte);
@@ -119,7 +124,7 @@ impl Flavor for &mut SpillBuffer {
     }
 
     #[inline]
-    fn finalize(self) -> postcard::Result<()> {
+    fn finalize(self) -> Result<(), Infallible> {
         Ok(())
     }
 }

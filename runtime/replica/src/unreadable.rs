@@ -4,10 +4,13 @@ use alloc::{
     sync::Arc,
 };
 use core::{
+    convert::Infallible,
     error::Error,
     fmt,
     panic::{RefUnwindSafe, UnwindSafe},
 };
+
+use postcard::{DecodeError, DeserializerError, UnexpectedEnd};
 
 #[derive(Debug, thiserror::Error)]
 #[error("a value in the snapshot cannot be decoded as {type_name} ({cause})")]
@@ -32,6 +35,11 @@ impl Unreadable {
 
     pub(crate) fn boxed(error: Box<dyn Error + Send + Sync>) -> Self {
         Self(error.into())
+    }
+
+    /// postcard's own message for input that ends too early is only "Pop".
+    pub(crate) fn from_postcard(error: DeserializerError<UnexpectedEnd, Infallible>) -> Self {
+        if let DeserializerError::Decode(DecodeError::Pop(end)) = error { end.into() } else { error.into() }
     }
 
     /// The original error, if it is an `E`.

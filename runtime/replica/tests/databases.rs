@@ -109,7 +109,7 @@ impl Links {
     /// Queues a message, and returns the time until it arrives.
     fn transmit(&mut self, from: NodeId, to: NodeId, message: &Message) -> Duration {
         let bytes = if self.slow_link_to.get() == Some(to) {
-            SLOW_LINK_FACTOR * postcard::to_allocvec(message).unwrap().len()
+            SLOW_LINK_FACTOR * postcard::to_vec(message).unwrap().len()
         } else {
             message.bytes_bound()
         };

@@ -344,7 +344,7 @@ pub(crate) fn plan(seed: u64) -> Plan {
     };
 
     let mut plan = generate::mix(seed, &bounds);
-    if seed % 3 == 0 {
+    if seed.is_multiple_of(3) {
         for nth in 1..=6 {
             plan.faults.push((
                 Trigger::AfterLeader { nth },
@@ -372,7 +372,7 @@ enum LogEntry {
 
 impl LogEntry {
     fn payload(&self) -> Payload {
-        Payload::Data(postcard::to_allocvec(self).expect("it encodes").into())
+        Payload::Data(postcard::to_vec(self).expect("it encodes").into())
     }
 }
 

@@ -208,8 +208,7 @@ pub(crate) fn only_a_named_wal_of_the_cluster_gets_a_stream() {
     for (cluster_id, wal, opened) in
         [(1, own.own.wal.0, 0), (own.cluster.0, 1, 0), (own.cluster.0, own.own.wal.0, 1)]
     {
-        let bytes =
-            postcard::to_allocvec(&([0xff_u8; 10], STREAM_FROM, cluster_id, wal, OPEN, 7_u64)).unwrap();
+        let bytes = postcard::to_vec(&([0xff_u8; 10], STREAM_FROM, cluster_id, wal, OPEN, 7_u64)).unwrap();
         cluster.lab.send(ALL[1], ALL[0], postcard::from_bytes::<Message>(&bytes).unwrap());
         cluster.run(SECOND / 10);
         assert_eq!(streams_opened(&cluster), opened);

@@ -137,7 +137,7 @@ fn a_value_of_several_mib_is_its_length_and_its_encoding_in_full_chunks() {
     let text = "abcdefg".repeat(1 << 19);
     for length in [1 << 20, 3 << 20].into_iter().flat_map(|border| border - 16..=border) {
         let mut value = Value((text[..length].into(), [1, 2, 3, 4]));
-        let encoded = postcard::to_allocvec(&value.0).unwrap();
+        let encoded = postcard::to_vec(&value.0).unwrap();
         let expected = [&(encoded.len() as u64).to_le_bytes(), &encoded[..]].concat();
         for part_bytes_max in [100_000, 1 << 20, usize::MAX] {
             let parts = write_state(&mut value, part_bytes_max).unwrap();

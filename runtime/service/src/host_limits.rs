@@ -110,9 +110,8 @@ mod tests {
             Record::Part { last, part: u32::MAX, bytes: Chunk::from_stored(Bytes::new()) },
         ];
         let envelope = Envelope { from: WalId(u64::MAX), ..Envelope::ZERO };
-        let messages =
-            bodies.map(|body| postcard::to_allocvec(&Message { envelope, term, body }).unwrap().len());
-        let records = records.map(|record| postcard::to_allocvec(&record).unwrap().len());
+        let messages = bodies.map(|body| postcard::to_vec(&Message { envelope, term, body }).unwrap().len());
+        let records = records.map(|record| postcard::to_vec(&record).unwrap().len());
 
         // The length of a large payload takes four more bytes.
         assert_eq!(messages.into_iter().chain(records).max(), Some(OVERHEAD_BYTES - 4));

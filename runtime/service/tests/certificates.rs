@@ -11,7 +11,7 @@ use quorate_tls::{Authority, Files, new_key};
 /// Writes the files of each node into `certificates-ID` in this directory.
 pub(crate) fn issue(directory: &Path, cluster: &str, nodes: usize) {
     let authority = Authority::new(&new_key().unwrap()).unwrap();
-    let until = SystemTime::now() + Duration::from_secs(24 * 3600);
+    let until = SystemTime::now() + Duration::from_hours(24);
     for id in 1..=nodes {
         let directory = directory.join(format!("certificates-{id}"));
         fs::create_dir(&directory).unwrap();

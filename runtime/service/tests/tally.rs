@@ -43,7 +43,7 @@ impl Tally {
 
     /// A database that syncs to this file.
     pub(crate) fn open(file: PathBuf) -> Self {
-        let synced = fs::read(&file).map(|bytes| serde_json::from_slice(&bytes).unwrap()).unwrap_or_default();
+        let synced = fs::read(&file).map_or_default(|bytes| serde_json::from_slice(&bytes).unwrap());
         let tally = Self(Arc::new(Mutex::new(Tables { synced, file: Some(file), ..Tables::default() })));
         tally.lose_power(|| {});
         tally

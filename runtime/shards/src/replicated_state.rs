@@ -276,13 +276,13 @@ impl ReplicatedState {
         record: commit::Record,
         results: &mut Vec<Applied>,
     ) -> Result<(), Unreadable> {
-        if let commit::Record::Finished { txn, outcome } = record {
-            if let Some(share) = self.locks.unlock(txn) {
-                if outcome == Decision::Commit {
-                    self.apply_changes(&share, results)?;
-                }
-                results.push(Applied::Unlocked(txn));
+        if let commit::Record::Finished { txn, outcome } = record
+            && let Some(share) = self.locks.unlock(txn)
+        {
+            if outcome == Decision::Commit {
+                self.apply_changes(&share, results)?;
             }
+            results.push(Applied::Unlocked(txn));
         }
 
         results.push(Applied::Recorded);

@@ -133,7 +133,7 @@ fn begin_large_call(bytes_per_second: usize) -> (Lab<Node>, NarrowLinks<Message>
     lab.take_events();
     let leader = NodeId(lab.node(IDS[0]).unwrap().status().parts[0].leader.unwrap());
 
-    let size_of = |message: &Message| postcard::to_allocvec(message).unwrap().len();
+    let size_of = |message: &Message| postcard::to_vec(message).unwrap().len();
     let mut links = NarrowLinks::new(bytes_per_second, size_of);
     lab.submit(leader, Command::write::<Sink>(0, Bytes::new()));
     links.run(&mut lab, SECOND / 10);

@@ -144,7 +144,7 @@ fn catch_up(lab: &mut Lab<Node>, keys: std::ops::Range<u64>) {
         if to != NodeId(3) {
             return Duration::from_millis(1);
         }
-        let bytes = postcard::to_allocvec(message).unwrap().len();
+        let bytes = postcard::to_vec(message).unwrap().len();
         count.set(count.get() + bytes);
         let mut links = links.borrow_mut();
         let free_at = links.entry(from).or_insert(clock.get());
@@ -211,7 +211,7 @@ pub(crate) fn the_link_to_a_returning_node_is_not_idle_while_shards_wait_for_the
     }
     lab.run(Duration::from_secs(2));
 
-    let size_of = |message: &Message| postcard::to_allocvec(message).unwrap().len();
+    let size_of = |message: &Message| postcard::to_vec(message).unwrap().len();
     let mut links = NarrowLinks::new(125_000_000 / scale, size_of);
     start(&mut lab, 3);
     links.run(&mut lab, Duration::from_millis(1_500));
@@ -245,7 +245,7 @@ fn write_while_node_3_catches_up(is_restarted: bool) {
         start(&mut lab, 3);
     }
 
-    let mut links = NarrowLinks::new(200_000, |message| postcard::to_allocvec(message).unwrap().len());
+    let mut links = NarrowLinks::new(200_000, |message| postcard::to_vec(message).unwrap().len());
     let mut pending = BTreeMap::new();
     let mut current = leaders(&lab);
     let mut slowest = Duration::ZERO;

@@ -23,7 +23,7 @@ fn traffic(cluster: &mut Cluster) -> Traffic {
     cluster.lab.lose(move |_, _, message| {
         let mut traffic = counted.get();
         traffic.messages += 1;
-        traffic.bytes += postcard::to_allocvec(message).unwrap().len();
+        traffic.bytes += postcard::to_vec(message).unwrap().len();
         counted.set(traffic);
         false
     });

@@ -318,7 +318,7 @@ pub(crate) fn a_delayed_transaction_costs_each_shard_the_same_however_wide_it_is
         let bytes = Rc::new(Cell::new(0));
         let count = Rc::clone(&bytes);
         cluster.lab.delay(move |_, _, message| {
-            count.set(count.get() + postcard::to_allocvec(message).unwrap().len());
+            count.set(count.get() + postcard::to_vec(message).unwrap().len());
             Duration::from_millis(1)
         });
         cluster.lab.crash(NodeId(3));
@@ -462,7 +462,7 @@ fn bytes_of_records(cluster: &Cluster, is_counted: impl Fn(&Record) -> bool) -> 
     let mut bytes = 0;
     cluster.node(1).checkpoint(&mut |record| {
         if is_counted(&record) {
-            bytes += postcard::to_allocvec(&record).unwrap().len();
+            bytes += postcard::to_vec(&record).unwrap().len();
         }
     });
     bytes

@@ -31,9 +31,9 @@ fn byte_order(start: &[u8]) -> Option<fn([u8; 2]) -> u16> {
 /// [`NotUtf16`], also for UTF-32.
 pub fn decode(bytes: &[u8]) -> Result<Cow<'_, [u8]>, NotUtf16> {
     let Some(unit) = byte_order(bytes) else { return Ok(without_bom(bytes).into()) };
-    let units = bytes.chunks_exact(2).map(|pair| unit([pair[0], pair[1]]));
+    let units = bytes.as_chunks::<2>().0.iter().map(|pair| unit([pair[0], pair[1]]));
     let text: String = char::decode_utf16(units).collect::<Result<_, _>>().map_err(|_| NotUtf16)?;
-    if bytes.len() % 2 != 0 || text.contains('\0') {
+    if !bytes.len().is_multiple_of(2) || text.contains('\0') {
         return Err(NotUtf16);
     }
     Ok(without_bom(text.as_bytes()).to_vec().into())

@@ -11,7 +11,7 @@ use x509_parser::pem::parse_x509_pem;
 use crate::authority::{issue, issue_until, new_authority};
 
 const HOUR: Duration = Duration::from_secs(3600);
-const DAY: Duration = Duration::from_secs(24 * 3600);
+const DAY: Duration = Duration::from_hours(24);
 
 fn rejection(files: &Files, name: &str) -> String {
     Mutual::open(files, name).unwrap_err().to_string()

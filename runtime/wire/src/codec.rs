@@ -1,9 +1,10 @@
 //! Encoding values as the bodies of frames.
 
 use alloc::vec::Vec;
+use core::convert::Infallible;
 
 use bytes::Bytes;
-use postcard::ser_flavors::Flavor;
+use postcard::{DeserializerError, SerializerError, UnexpectedEnd, ser_flavors::Flavor};
 use serde::{Serialize, de::DeserializeOwned};
 
 /// A serialization format for values of type `T`.
@@ -47,10 +48,10 @@ pub struct Postcard;
 pub enum PostcardError {
     /// The value has no encoding, such as a sequence of unknown length.
     #[error("postcard cannot encode the value")]
-    Encode(#[source] postcard::Error),
+    Encode(#[source] SerializerError<Infallible, Infallible>),
     /// The bytes do not start with an encoded value.
     #[error("the bytes are not a postcard value of the expected type")]
-    Decode(#[source] postcard::Error),
+    Decode(#[source] DeserializerError<UnexpectedEnd, Infallible>),
     /// More bytes follow the value.
     #[error("{bytes} unexpected bytes follow the encoded value")]
     Trailing {
@@ -80,10 +81,12 @@ struct Append<'a>(&'a mut Vec<u8>);
 
 impl Flavor for Append<'_> {
     type Output = ();
+    type PushError = Infallible;
+    type FinalizeError = Infallible;
 
     #[inline(always)]
     #[expect(clippy::inline_always, reason = "otherwise the compiler calls it for each integer")]
-    fn try_extend(&mut self, data: &[u8]) -> postcard::Result<()> {
+    fn try_extend(&mut self, data: &[u8]) -> Result<(), Infallible> {
         // Most integers and lengths take one or two bytes. A copy of a fixed length needs no call of `memcpy`.
         match data {
             [byte] => self.0.push(*byte),
@@ -94,12 +97,12 @@ impl Flavor for Append<'_> {
     }
 
     #[inline]
-    fn try_push(&mut self, data: u8) -> postcard::Result<()> {
+    fn try_push(&mut self, data: u8) -> Result<(), Infallible> {
         self.0.push(data);
         Ok(())
     }
 
-    fn finalize(self) -> postcard::Result<()> {
+    fn finalize(self) -> Result<(), Infallible> {
         Ok(())
     }
 }

@@ -197,7 +197,7 @@ fn the_codec_writes_the_same_bytes_as_postcard() {
     for message in messages {
         let mut buffer = b"before".to_vec();
         Postcard::encode(&message, &mut buffer).unwrap();
-        assert_eq!(buffer, postcard::to_extend(&message, b"before".to_vec()).unwrap(), "{message:?}");
+        assert_eq!(buffer, [b"before".to_vec(), postcard::to_vec(&message).unwrap()].concat(), "{message:?}");
     }
 }
 

@@ -168,7 +168,7 @@ impl Batch {
     /// The encoded batch, as it is stored in the log.
     pub fn encode(&self) -> Bytes {
         // Encoding into a new vector fails only for types that postcard does not support.
-        postcard::to_allocvec(self).map(Bytes::from).unwrap_or_default()
+        postcard::to_vec(self).map_or_default(Bytes::from)
     }
 
     /// Decodes a batch.

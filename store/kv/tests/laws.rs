@@ -182,7 +182,7 @@ impl Scripted for Kv {
 }
 
 fn check_encoding<T: Debug + PartialEq + Serialize + DeserializeOwned>(value: &T) -> Result<(), String> {
-    let bytes = postcard::to_allocvec(value).unwrap();
+    let bytes = postcard::to_vec(value).unwrap();
     match postcard::from_bytes::<T>(&bytes) {
         Ok(decoded) if decoded == *value => Ok(()),
         decoded => Err(format!("{value:?} is decoded as {decoded:?}")),

@@ -37,10 +37,10 @@ async fn wait_for_master(nodes: &[Node]) -> usize {
                 && info.contains("master_link_status:up\r\n")
         };
 
-        if answers.iter().filter(follows).count() == nodes.len() - 1 {
-            if let Some(leader) = answers.iter().position(leads) {
-                return leader;
-            }
+        if answers.iter().filter(follows).count() == nodes.len() - 1
+            && let Some(leader) = answers.iter().position(leads)
+        {
+            return leader;
         }
     }
 }

@@ -17,7 +17,7 @@ pub(crate) fn values<T: DeserializeOwned>(mut bytes: &[u8]) -> impl Iterator<Ite
 }
 
 pub(crate) fn encode<T: Serialize>(value: &T) -> Vec<u8> {
-    postcard::to_allocvec(value).expect("an encoding has no limit")
+    postcard::to_vec(value).expect("an encoding has no limit")
 }
 
 pub(crate) fn check_encoding<T: Serialize>(value: &T, bound: usize) {

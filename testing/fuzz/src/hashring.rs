@@ -60,7 +60,7 @@ pub fn ranges(data: &[u8]) {
         assert!(outcome.is_ok(), "{outcome:?}");
     }
 
-    let bytes = postcard::to_allocvec(&map).expect("a map can be stored");
+    let bytes = postcard::to_vec(&map).expect("a map can be stored");
     assert_eq!(postcard::from_bytes::<Map>(&bytes).expect("a stored map can be read"), map);
 }
 
@@ -76,7 +76,7 @@ fn decode_and_check<T: Serialize + DeserializeOwned + PartialEq + Debug>(bytes: 
 }
 
 fn check_round_trip<T: Serialize + DeserializeOwned + PartialEq + Debug>(value: &T) {
-    let bytes = postcard::to_allocvec(value).expect("a decoded value can be encoded");
+    let bytes = postcard::to_vec(value).expect("a decoded value can be encoded");
     let text = serde_json::to_string(value).expect("a decoded value can be written as JSON");
     assert_eq!(&postcard::from_bytes::<T>(&bytes).expect("the encoding can be decoded"), value);
     assert_eq!(&serde_json::from_str::<T>(&text).expect("the JSON can be read"), value);

@@ -63,6 +63,6 @@ impl History {
 
     /// The application's encoded state after this index.
     pub fn state(&self, upto: u64) -> Vec<u8> {
-        postcard::to_allocvec(&self.entries[..usize::try_from(upto).unwrap()]).unwrap()
+        postcard::to_vec(&self.entries[..usize::try_from(upto).unwrap()]).unwrap()
     }
 }

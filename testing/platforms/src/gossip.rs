@@ -43,7 +43,7 @@ impl Application for Member {
         match number % 4 {
             0 => Command::Join(IDS.map(address_of).into()),
             1 => Command::Tell(payload(number)),
-            _ if number % 5 == 0 => Command::Set { key: payload(number % 7), value: None },
+            _ if number.is_multiple_of(5) => Command::Set { key: payload(number % 7), value: None },
             _ => Command::Set { key: payload(number % 7), value: Some(payload(number)) },
         }
     }

@@ -49,7 +49,7 @@ impl Application for Writer {
     }
 
     fn command(number: u64) -> log::Command {
-        if number % 5 == 0 { log::Command::Read } else { log::Command::Propose(payload(number)) }
+        if number.is_multiple_of(5) { log::Command::Read } else { log::Command::Propose(payload(number)) }
     }
 
     fn digest(event: &log::Event, digest: &mut Digest) {

@@ -46,7 +46,7 @@ impl Application for Writer {
             230..233 => {
                 Command::ChangeMembership(vec![Change::AddLearner { id: LEARNER, address: "new".into() }])
             }
-            _ if number % 5 == 0 => Command::Read,
+            _ if number.is_multiple_of(5) => Command::Read,
             _ => Command::Propose(payload(number)),
         }
     }

@@ -29,7 +29,7 @@ impl Application for Client {
     }
 
     fn command(number: u64) -> Command {
-        let copies = if number % 2 == 0 { Copies::One } else { Copies::Majority };
+        let copies = if number.is_multiple_of(2) { Copies::One } else { Copies::Majority };
         let seen = Seen::default();
         let value = Some(payload(number));
         match number % 3 {

@@ -63,11 +63,11 @@ impl Application for Services {
     fn react(&mut self, event: executor::Event) -> Option<executor::Command> {
         let executor::Event::Run(run) = event else { return None };
         self.calls += 1;
-        if self.calls % 23 == 0 {
+        if self.calls.is_multiple_of(23) {
             return None;
         }
 
-        let report = if self.calls % 7 == 0 {
+        let report = if self.calls.is_multiple_of(7) {
             Report::Failed("refused".into())
         } else {
             Report::Done(payload(self.calls))
@@ -96,7 +96,7 @@ impl Application for Participant {
         match event {
             commit::Event::Prepare { txn, .. } => {
                 self.votes += 1;
-                let vote = if self.votes % 9 == 0 { Vote::No } else { Vote::Yes };
+                let vote = if self.votes.is_multiple_of(9) { Vote::No } else { Vote::Yes };
                 Some(commit::Command::Vote { txn, vote })
             }
             commit::Event::EmptyWal => Some(commit::Command::CreateWal), // no disk is lost here

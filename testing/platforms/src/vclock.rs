@@ -56,7 +56,7 @@ impl Application for Sender {
     fn react(&mut self, event: Event) -> Option<Command> {
         let Event::Delivered { delivered, .. } = event else { return None };
         self.deliveries += 1;
-        if self.deliveries % 16 != 0 {
+        if !self.deliveries.is_multiple_of(16) {
             return None;
         }
         Some(Command::Compact { cut: delivered, state: payload(self.deliveries) })

@@ -228,10 +228,7 @@ fn check_consistency(history: &ClientHistory) -> ConsistencyVerdict {
         };
 
     let anomaly = history.get(violation.op).and_then(|read| find_anomaly(history, read));
-    ConsistencyVerdict {
-        model,
-        counterexample: anomaly.map(|anomaly| anomaly.explanation).unwrap_or_default(),
-    }
+    ConsistencyVerdict { model, counterexample: anomaly.map_or_default(|anomaly| anomaly.explanation) }
 }
 
 /// Returns the anomaly if this operation is a read with conflicting values, or a stale read.

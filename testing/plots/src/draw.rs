@@ -216,7 +216,7 @@ impl Panel {
         mesh.x_label_formatter(&|position| self.scale.tick(*position)).draw()?;
 
         for row in &group.rows {
-            let mut y = row_top + (ROW_GAP + BAR_HEIGHT) / 2;
+            let mut y = row_top + i32::midpoint(ROW_GAP, BAR_HEIGHT);
             for bar in &row.bars {
                 if let Some(value) = bar.values[column] {
                     let (x, _) = chart.backend_coord(&(self.scale.position(value), 0.0));

@@ -196,7 +196,7 @@ impl<M: Clone> Network<M> {
     fn keep_for_replay(&mut self, sent: u64, envelope: &Envelope<M>, rng: &mut Rng) {
         if self.replay_pool.len() < REPLAY_POOL_MAX {
             self.replay_pool.push(envelope.clone());
-        } else if sent % REPLAY_STRIDE == 0 {
+        } else if sent.is_multiple_of(REPLAY_STRIDE) {
             let index = to_index(rng.below(REPLAY_POOL_MAX as u64));
             self.replay_pool[index] = envelope.clone();
         }

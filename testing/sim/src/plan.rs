@@ -361,7 +361,7 @@ impl fmt::Display for Span {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let nanos = self.0.as_nanos();
         let units = [("s", 1_000_000_000), ("ms", 1_000_000), ("us", 1_000)];
-        match units.into_iter().find(|(_, size)| nanos != 0 && nanos % size == 0) {
+        match units.into_iter().find(|(_, size)| nanos != 0 && nanos.is_multiple_of(*size)) {
             Some((unit, size)) => write!(f, "{}{unit}", nanos / size),
             None => write!(f, "{nanos}ns"),
         }

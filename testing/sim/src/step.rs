@@ -88,7 +88,7 @@ impl<S: Subject> World<'_, S> {
     fn record(&mut self, index: usize) {
         let subject = self.subject;
         let node = &self.nodes[index];
-        let portrait = || node.machine.as_ref().map(|machine| subject.portrait(machine)).unwrap_or_default();
+        let portrait = || node.machine.as_ref().map_or_default(|machine| subject.portrait(machine));
         self.recorder.done(node.out.effects(), portrait);
     }
 

@@ -42,6 +42,6 @@ fn main() -> Result<(), Box<dyn Error>> {
         lab.node(id).ok_or("it is down")?.checkpoint(&mut |record| records.push(record));
         checkpoints.push(records);
     }
-    fs::write("paxos.records", postcard::to_allocvec(&checkpoints)?)?;
+    fs::write("paxos.records", postcard::to_vec(&checkpoints)?)?;
     Ok(())
 }

@@ -69,8 +69,8 @@ async fn transfers() -> Outcome {
     }
 
     for (amount, finishing) in [(30_i64, 2), (12, 1)] {
-        let debit = postcard::to_allocvec(&("anna", -amount))?;
-        let credit = postcard::to_allocvec(&("ben", amount))?;
+        let debit = postcard::to_vec(&("anna", -amount))?;
+        let credit = postcard::to_vec(&("ben", amount))?;
         let shares = vec![(NodeId(2), debit.into()), (NodeId(3), credit.into())];
         nodes[0].handle.submit(Tag(1), commit::Command::Begin { shares }).await.unwrap();
 

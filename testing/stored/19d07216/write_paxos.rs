@@ -69,5 +69,5 @@ fn write_checkpoints<M: Durable<Record: Serialize>>(file: &str, lab: &Lab<M>) ->
         lab.node(id).ok_or("it is down")?.checkpoint(&mut |record| records.push(record));
         checkpoints.push(records);
     }
-    Ok(fs::write(file, postcard::to_allocvec(&checkpoints)?)?)
+    Ok(fs::write(file, postcard::to_vec(&checkpoints)?)?)
 }

@@ -29,7 +29,7 @@ fn start(id: u64) -> Outcome<Node<Persistent<Words>>> {
 }
 
 async fn save_and_stop(id: u64, node: &Node<Persistent<Words>>) -> Outcome {
-    fs::write(format!("archive.database-{id}"), node.read_stale(postcard::to_allocvec).await??)?;
+    fs::write(format!("archive.database-{id}"), node.read_stale(postcard::to_vec).await??)?;
     Ok(node.stop().await?)
 }
 

@@ -94,6 +94,6 @@ fn write_raft() -> Result<(), Box<dyn Error>> {
 
     let mut records = Vec::new();
     builder.start(image, 1, Time::ZERO)?.checkpoint(&mut |record| records.push(record));
-    fs::write("raft.records", postcard::to_allocvec(&records)?)?;
+    fs::write("raft.records", postcard::to_vec(&records)?)?;
     Ok(())
 }

@@ -71,6 +71,6 @@ fn write(file: &str, lab: &Lab<RaftNode>) -> Outcome {
         lab.node(id).ok_or("a node is down")?.checkpoint(&mut |record| records.push(record));
         checkpoints.push(records);
     }
-    fs::write(file, postcard::to_allocvec(&checkpoints)?)?;
+    fs::write(file, postcard::to_vec(&checkpoints)?)?;
     Ok(())
 }

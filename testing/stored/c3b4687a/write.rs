@@ -36,7 +36,7 @@ async fn persistent() -> Outcome {
     let node = Node::start_persistent(config, Persistent::new(state))?;
     let first = node.open_session().await?;
     node.write_once(first, 1, "first".into()).await?;
-    fs::write("persistent.database", node.read(postcard::to_allocvec).await??)?;
+    fs::write("persistent.database", node.read(postcard::to_vec).await??)?;
     node.write("plain".into()).await?;
     let second = node.open_session().await?;
     node.write_once(second, 5, "second".into()).await?;

@@ -31,6 +31,6 @@ fn main() -> Result<(), Box<dyn Error>> {
         lab.node(id).ok_or("it is down")?.checkpoint(&mut |record| records.push(record));
         checkpoints.push(records);
     }
-    fs::write("commit.records", postcard::to_allocvec(&checkpoints)?)?;
+    fs::write("commit.records", postcard::to_vec(&checkpoints)?)?;
     Ok(())
 }

@@ -192,7 +192,7 @@ pub fn plan(seed: u64) -> Plan {
     };
 
     let mut plan = generate::mix(seed, &bounds);
-    plan.disk.checkpoint_every = if seed % 3 == 0 { 0 } else { 300 };
+    plan.disk.checkpoint_every = if seed.is_multiple_of(3) { 0 } else { 300 };
     plan
 }
 

@@ -108,7 +108,7 @@ impl Subject for Group {
     }
 
     fn encode_message(&self, message: &quorate_gossip::Message) -> Option<Vec<u8>> {
-        postcard::to_allocvec(message).ok()
+        postcard::to_vec(message).ok()
     }
 
     fn survives_wipe(&self) -> bool {
@@ -219,7 +219,7 @@ fn forgets_soon(plan: &Plan) -> bool {
 
 /// The address of a node: its number, followed by a long name in half of the plans.
 fn address(id: NodeId, plan: &Plan) -> Bytes {
-    let width = if plan.seed % 2 == 0 { 1 } else { 200 };
+    let width = if plan.seed.is_multiple_of(2) { 1 } else { 200 };
     format!("{:0width$}", id.0).into()
 }
 

@@ -66,7 +66,7 @@ pub(crate) fn variants_of<C: Clone>(original: C) -> impl Fn(fn(&mut C)) -> C {
 }
 
 pub(crate) fn encode(value: &impl Serialize) -> Vec<u8> {
-    postcard::to_allocvec(value).expect("an encoding has no limit")
+    postcard::to_vec(value).expect("an encoding has no limit")
 }
 
 pub(crate) fn survives_encoding<T: PartialEq + Debug + Serialize + DeserializeOwned>(

@@ -27,7 +27,7 @@ impl Commit {
         self.counters.repeats += 1;
         self.send(txn.node, txn, Body::Ask, out);
         if retries > 1 && txn.node != self.config.id {
-            let others = self.image.held.get(&txn).map(|held| held.others.clone()).unwrap_or_default();
+            let others = self.image.held.get(&txn).map_or_default(|held| held.others.clone());
             for node in others {
                 if node != txn.node {
                     self.send(node, txn, Body::Ask, out);

@@ -136,7 +136,7 @@ pub enum Refusal {
     #[error("this call is not stuck")]
     NotStuck,
     /// The plan that was built from the input is invalid, or the script cannot decode the input.
-    #[error("invalid plan: {problem}{}", .step.map(|name| alloc::format!(" (step {name})")).unwrap_or_default())]
+    #[error("invalid plan: {problem}{}", .step.map_or_default(|name| alloc::format!(" (step {name})")))]
     #[non_exhaustive]
     InvalidPlan {
         /// A human-readable description.

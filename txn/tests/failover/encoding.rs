@@ -62,7 +62,7 @@ pub(crate) enum Part {
 }
 
 pub(crate) fn encode(entry: &Entry) -> Bytes {
-    postcard::to_allocvec(entry).expect("an entry can be encoded").into()
+    postcard::to_vec(entry).expect("an entry can be encoded").into()
 }
 
 pub(crate) fn decode(data: &[u8]) -> Entry {
@@ -75,7 +75,7 @@ pub(crate) fn content(data: &[u8]) -> Content {
 
 pub(crate) fn snapshot(log: &Log) -> Vec<Vec<u8>> {
     let mut parts = Vec::new();
-    log.snapshot(&mut |part| parts.push(postcard::to_allocvec(part).expect("a part can be encoded")));
+    log.snapshot(&mut |part| parts.push(postcard::to_vec(part).expect("a part can be encoded")));
     parts
 }
 

@@ -4,7 +4,7 @@ use std::time::{Duration, SystemTime};
 
 use quorate_txn::saga::executor::{Act, Job, NotDone, Script};
 
-const DAY: Duration = Duration::from_secs(24 * 60 * 60);
+const DAY: Duration = Duration::from_hours(24);
 
 #[derive(serde::Serialize, serde::Deserialize)]
 struct Order {

@@ -32,7 +32,7 @@ impl Format {
 
     pub(super) fn encode(self, value: &impl Serialize) -> Vec<u8> {
         match self {
-            Self::Postcard => postcard::to_allocvec(value).expect("postcard can write numbers"),
+            Self::Postcard => postcard::to_vec(value).expect("postcard can write numbers"),
             Self::Json => serde_json::to_vec(value).expect("JSON can have numbers"),
         }
     }

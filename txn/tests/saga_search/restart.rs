@@ -30,11 +30,11 @@ impl World {
             design.draw_settings(&mut self.rng);
         }
         self.check_changed_types(&designs, &image, &boot);
-        if one_in(&mut self.rng, 2) {
-            if let Some(process) = self.start_with_changed_plan(&designs, &image, &boot) {
-                self.process = process;
-                return;
-            }
+        if one_in(&mut self.rng, 2)
+            && let Some(process) = self.start_with_changed_plan(&designs, &image, &boot)
+        {
+            self.process = process;
+            return;
         }
 
         self.process = Process::start(designs, &image, &boot, &mut self.rng).expect("no plan has changed");

@@ -128,10 +128,10 @@ impl Broadcast {
         }
 
         let snapshot = self.snapshots.current().filter(|snapshot| self.needs_snapshot(snapshot, ranges));
-        if let Some(snapshot) = snapshot {
-            if let Some(entries) = self.attachments(snapshot, cut) {
-                out.send(from, Message::Snapshot { snapshot: snapshot.clone(), entries });
-            }
+        if let Some(snapshot) = snapshot
+            && let Some(entries) = self.attachments(snapshot, cut)
+        {
+            out.send(from, Message::Snapshot { snapshot: snapshot.clone(), entries });
         }
 
         let mut budget = self.config.repair_bytes_max;

@@ -187,17 +187,17 @@ impl Scripted for Group {
         ];
         let mut golden = Golden::in_file("tests/golden/broadcast.hex");
         for (name, message) in messages {
-            golden = golden.sample(name, encode(&|| postcard::to_allocvec(&message).ok()));
+            golden = golden.sample(name, encode(&|| postcard::to_vec(&message).ok()));
         }
         for (name, record) in records {
-            golden = golden.sample(name, encode(&|| postcard::to_allocvec(&record).ok()));
+            golden = golden.sample(name, encode(&|| postcard::to_vec(&record).ok()));
         }
         Some(golden)
     }
 }
 
 fn returns<T: Serialize + DeserializeOwned + PartialEq>(value: &T) -> Result<(), String> {
-    let bytes = postcard::to_allocvec(value).map_err(|error| error.to_string())?;
+    let bytes = postcard::to_vec(value).map_err(|error| error.to_string())?;
     let back: T = postcard::from_bytes(&bytes).map_err(|error| error.to_string())?;
     if back == *value { Ok(()) } else { Err("something else comes back".to_owned()) }
 }

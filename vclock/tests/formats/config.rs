@@ -15,7 +15,7 @@ fn missing_fields_get_their_defaults() {
     assert_eq!(read(""), Ok(defaults.clone()));
     let config = Config { digest_interval: Duration::from_secs(2), window_max: 9, ..defaults };
     assert_eq!(read(r#", "digest_interval": {"secs": 2, "nanos": 0}, "window_max": 9"#), Ok(config.clone()));
-    assert_eq!(postcard::from_bytes(&postcard::to_allocvec(&config).unwrap()), Ok(config));
+    assert_eq!(postcard::from_bytes(&postcard::to_vec(&config).unwrap()), Ok(config));
 
     let limits = itc::Limits { depth_max: 9, ..itc::Limits::default() };
     assert_eq!(from_str(r#"{"depth_max": 9}"#).ok(), Some(limits));

@@ -13,7 +13,7 @@ fn comes_back<T: Serialize + DeserializeOwned + PartialEq + Debug>(value: &T, js
     assert_eq!(serde_json::from_str::<T>(json).as_ref().unwrap(), value);
     let tree = serde_json::to_value(value).unwrap();
     assert_eq!(&serde_json::from_value::<T>(tree).unwrap(), value);
-    let bytes = postcard::to_allocvec(value).unwrap();
+    let bytes = postcard::to_vec(value).unwrap();
     assert_eq!(&postcard::from_bytes::<T>(&bytes).unwrap(), value);
 }
 
@@ -92,7 +92,7 @@ fn inconsistent_input_is_rejected() {
     assert!(rejected::<DotRange<u8>>(r#"{"actor":1,"first":3,"last":2}"#).contains("before the first"));
     assert!(rejected::<DenseClock<2>>("[1]").contains("expected 2 counters"));
     assert!(rejected::<DenseClock<2>>("[1,2,3]").contains("trailing characters"));
-    let zero = postcard::to_allocvec(&BTreeMap::from([(1_u8, 0_u64)])).unwrap();
+    let zero = postcard::to_vec(&BTreeMap::from([(1_u8, 0_u64)])).unwrap();
     assert!(postcard::from_bytes::<VClock<u8>>(&zero).is_err());
     // A count that the bytes cannot contain reserves no memory.
     assert!(postcard::from_bytes::<VClock<u64>>(&[0xff, 0xff, 0xff, 0xff, 0x0f, 1, 1]).is_err());

@@ -86,7 +86,7 @@ fn adjacently_tagged_enums_round_trip() {
 fn pairs_are_checked_like_objects() {
     let clock = VClock::from([((1_u8, 2_u8), 3), ((1, 4), 5)]);
     assert_eq!(serde_json::to_string(&clock).unwrap(), "[[[1,2],3],[[1,4],5]]");
-    assert_eq!(postcard::to_allocvec(&clock).unwrap(), [2, 1, 2, 3, 1, 4, 5]);
+    assert_eq!(postcard::to_vec(&clock).unwrap(), [2, 1, 2, 3, 1, 4, 5]);
     let read = |text| serde_json::from_str::<VClock<(u8, u8)>>(text).map_err(|error| error.to_string());
     assert_eq!(read("[[[1,4],5],[[1,2],3]]"), Ok(clock));
     assert!(read("[[[1,2],3],[[1,2],4]]").unwrap_err().contains("duplicate actor"));

@@ -85,7 +85,7 @@ pub(super) struct JsonReport<'a> {
 }
 
 fn describe(entry: &Entry) -> Call {
-    let key = entry.key.as_ref().map(|key| format!(" {key}")).unwrap_or_default();
+    let key = entry.key.as_ref().map_or_default(|key| format!(" {key}"));
     let operation = format!("{}{key} {}", entry.f, entry.value);
     Call { line: entry.line, process: entry.process, operation }
 }
@@ -138,7 +138,7 @@ impl Report {
             return Vec::new();
         };
         let Call { line, process, operation } = returned;
-        let key_suffix = key.as_ref().map(|key| format!(" of key {key}")).unwrap_or_default();
+        let key_suffix = key.as_ref().map_or_default(|key| format!(" of key {key}"));
 
         // The search for the states has limits, so there may be none to show.
         let heading =

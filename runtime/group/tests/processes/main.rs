@@ -73,7 +73,7 @@ fn rolling_restarts_encrypt_and_rotate_the_key() {
 #[cfg(unix)]
 fn members_that_were_forgotten_return() {
     let mut group = Group::start(8, SHORT_SUSPICION);
-    let is_stopped = |id: u64| id % 2 == 0;
+    let is_stopped = |id: u64| id.is_multiple_of(2);
     group.signal(is_stopped, "STOP");
     group.wait_for("half of the group is forgotten", |id, report| {
         let has_forgotten = report.live == 3 && report.remembered == 0;

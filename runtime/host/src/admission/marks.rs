@@ -128,7 +128,7 @@ impl Marks {
         let peer = state.peers.get(&node);
         Report {
             own: peer.and_then(|peer| peer.held).unwrap_or_else(|| self.own.load(Ordering::SeqCst)),
-            seen: peer.map(|peer| peer.seen.clone()).unwrap_or_default(),
+            seen: peer.map_or_default(|peer| peer.seen.clone()),
         }
     }
 

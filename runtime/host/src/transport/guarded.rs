@@ -26,10 +26,10 @@ impl Guarded {
         &mut self,
         poll: impl FnOnce(Pin<&mut dyn ByteStream>) -> Poll<io::Result<T>>,
     ) -> Poll<io::Result<T>> {
-        if let Some(stream) = self.0.as_deref_mut() {
-            if let Ok(polled) = catch_unwind(AssertUnwindSafe(|| poll(Pin::new(stream)))) {
-                return polled;
-            }
+        if let Some(stream) = self.0.as_deref_mut()
+            && let Ok(polled) = catch_unwind(AssertUnwindSafe(|| poll(Pin::new(stream))))
+        {
+            return polled;
         }
 
         self.close();

@@ -60,7 +60,7 @@ pub(super) fn decode_with_names<R: Serialize + DeserializeOwned>(bytes: &[u8]) -
 
 /// Encodes a value by position, unless it cannot be read back from these bytes.
 pub(super) fn encode<T: Serialize + DeserializeOwned>(value: &T) -> Option<Bytes> {
-    let bytes = postcard::to_allocvec(value).ok()?;
+    let bytes = postcard::to_vec(value).ok()?;
     let (read, _) = decode(&bytes)?;
     if is_misread(value, &read) {
         return None;

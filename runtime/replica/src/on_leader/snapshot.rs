@@ -117,7 +117,8 @@ pub(super) fn read<M: Durable<Record: Serialize + DeserializeOwned>>(
 fn read_with_names<M: Durable<Record: Serialize + DeserializeOwned>>(
     bytes: &[u8],
 ) -> Result<Applied<M::Image>, Unreadable> {
-    let ((instance, records), mut left) = postcard::take_from_bytes(bytes)?;
+    let ((instance, records), mut left) =
+        postcard::take_from_bytes(bytes).map_err(Unreadable::from_postcard)?;
 
     let mut image = M::Image::default();
     while !left.is_empty() {

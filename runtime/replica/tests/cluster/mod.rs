@@ -236,7 +236,7 @@ impl<K: Kind> Subject for Cluster<K> {
         // The amount of an addition. Its remainders also select the rarer commands.
         let by = 1 + rng.below(1_000);
         match (rng.below(3), self.clients) {
-            (0, Clients::Reconfiguring) if by % 32 == 0 => Command::HandOver,
+            (0, Clients::Reconfiguring) if by.is_multiple_of(32) => Command::HandOver,
             (0, Clients::Reconfiguring) if by % 32 == 1 => Command::Move("elsewhere".into()),
             (0, Clients::Reconfiguring) if by % 32 == 2 => {
                 Command::AddLearner(NodeId(1 + rng.below(5)), "".into())
@@ -254,12 +254,12 @@ impl<K: Kind> Subject for Cluster<K> {
             (0, Clients::Reconfiguring) if by % 32 == 11 => {
                 Command::ReplaceVoterWal(NodeId(1 + rng.below(5)), "".into())
             }
-            (0, Clients::ReplacingDisks) if by % 4 != 0 => {
+            (0, Clients::ReplacingDisks) if !by.is_multiple_of(4) => {
                 Command::ReplaceVoterWal(NodeId(1 + rng.below(3)), "".into())
             }
             (0, Clients::Reconfiguring) if by % 16 == 7 => Command::Compact,
-            (0, Clients::Reconfiguring) if by % 4 == 0 => Command::Change(replacement(rng)),
-            (0, _) if by % 3 == 0 => Command::Snapshot,
+            (0, Clients::Reconfiguring) if by.is_multiple_of(4) => Command::Change(replacement(rng)),
+            (0, _) if by.is_multiple_of(3) => Command::Snapshot,
             (0, _) => Command::Read(read_sum),
             (_, Clients::InSession) => Command::Write(Request::Open { sessions_max: SESSIONS + by }),
             // Here the amount is also the session limit.

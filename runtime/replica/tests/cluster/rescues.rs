@@ -36,7 +36,7 @@ impl Rescues {
     pub(crate) fn is_due(&mut self, step: StepKind) -> bool {
         let is_sync = matches!(step, StepKind::Persisted(_));
         self.syncs += u64::from(is_sync);
-        if is_sync { self.syncs % 16 == 0 } else { step == StepKind::Started }
+        if is_sync { self.syncs.is_multiple_of(16) } else { step == StepKind::Started }
     }
 
     /// Checks a rescue that ends with the entry `last`.

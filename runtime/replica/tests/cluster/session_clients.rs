@@ -88,7 +88,7 @@ impl<K: Kind> Invariant<Cluster<K>> for SessionClients {
         }
 
         self.steps += 1;
-        if self.steps % STEPS_PER_READ == 0 {
+        if self.steps.is_multiple_of(STEPS_PER_READ) {
             let nth = self.steps / STEPS_PER_READ % CLIENTS;
             let lose_tokens = self.lose_tokens;
             let client = self.clients.entry(nth).or_default();

@@ -79,7 +79,7 @@ impl Cluster {
     }
 
     fn sessions_expire(self, plan: &Plan) -> bool {
-        self != Self::Enduring && plan.seed % 4 == 0
+        self != Self::Enduring && plan.seed.is_multiple_of(4)
     }
 
     /// Draws a node's settings, which differ between nodes and from one start to the next. Under load, they

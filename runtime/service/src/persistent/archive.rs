@@ -208,11 +208,11 @@ impl Archive for FileArchive {
     }
 
     fn read(&mut self, index: u64) -> Option<(u64, Vec<u8>)> {
-        if let Some(mut reader) = self.take_reader(index) {
-            if let Some(record) = reader.find(index) {
-                self.cache_reader(reader);
-                return Some(record);
-            }
+        if let Some(mut reader) = self.take_reader(index)
+            && let Some(record) = reader.find(index)
+        {
+            self.cache_reader(reader);
+            return Some(record);
         }
 
         let mut reader = self.open_reader(index)?;

@@ -143,11 +143,11 @@ impl<'a> FirstStart<'a> {
         let found = read(&config.data).map_err(OpenError::Folder)?;
 
         let mut log = Image::default();
-        if found.is_none_or(|link| link.state != READY) {
-            if let Some(folder) = ReadOnlyFolder::open(&config.data).map_err(OpenError::Folder)? {
-                let (image, _) = folder.read_image::<RaftNode, Postcard>().map_err(BackupError::Open)?;
-                log = image;
-            }
+        if found.is_none_or(|link| link.state != READY)
+            && let Some(folder) = ReadOnlyFolder::open(&config.data).map_err(OpenError::Folder)?
+        {
+            let (image, _) = folder.read_image::<RaftNode, Postcard>().map_err(BackupError::Open)?;
+            log = image;
         }
         if found.is_none() && (log.incarnation > 0 || log.term > Term(0)) {
             return Err(DatabaseError::InMemoryLog.into());

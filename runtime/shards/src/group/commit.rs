@@ -132,10 +132,10 @@ impl Group {
         out: &mut Out,
     ) -> Result<(), Unreadable> {
         let now = self.clock.now();
-        if verdict == Verdict::Granted {
-            if let Some(work) = self.work() {
-                work.lock_times.on_granted(txn, now);
-            }
+        if verdict == Verdict::Granted
+            && let Some(work) = self.work()
+        {
+            work.lock_times.on_granted(txn, now);
         }
 
         let Some(transactions) = self.transactions()? else { return Ok(()) };

@@ -180,10 +180,10 @@ impl Calls {
             if is_unavailable && matches!(request, Some((_, Request::Transact(_)))) {
                 request = None;
             }
-            if let Some((group, due)) = &request {
-                if !waiting.should_send(now, *group, due, &mut self.flows, view) {
-                    request = None;
-                }
+            if let Some((group, due)) = &request
+                && !waiting.should_send(now, *group, due, &mut self.flows, view)
+            {
+                request = None;
             }
 
             if request.is_some() {

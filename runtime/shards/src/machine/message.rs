@@ -66,6 +66,6 @@ impl Item {
         if let Self::Group { message: group::Message::Raft(message), .. } = self {
             return message.bytes_bound() + GROUP_OVERHEAD_BYTES;
         }
-        postcard::serialize_with_flavor(self, postcard::ser_flavors::Size::default()).unwrap_or(0)
+        postcard::serialized_size(self).unwrap_or(0)
     }
 }

@@ -122,7 +122,7 @@ pub(super) fn checkpoint(restored: &BTreeMap<GroupId, Replica>, record: &mut dyn
     }
 
     for (&group, Replica { founders, log, .. }) in restored {
-        let chunks = log.snapshot.as_ref().map(|snapshot| snapshot.parts().to_vec()).unwrap_or_default();
+        let chunks = log.snapshot.as_ref().map_or_default(|snapshot| snapshot.parts().to_vec());
         for stored in records_of_snapshot(group, founders.clone(), chunks) {
             record(Record(stored));
         }

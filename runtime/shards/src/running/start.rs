@@ -91,7 +91,7 @@ pub(super) fn start(
         );
     }
 
-    let address = |node| nodes.get(node).map(ToString::to_string).unwrap_or_default();
+    let address = |node| nodes.get(node).map_or_default(ToString::to_string);
     machine.nodes = founders.iter().map(|node| (*node, address(node))).collect();
     machine.settings = settings;
     machine.validate()?;

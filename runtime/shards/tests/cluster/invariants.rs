@@ -123,7 +123,7 @@ impl Invariant<Cluster> for StrictlySerializable {
         if report.holds(Model::StrictSerializable) == Some(true) {
             return Ok(());
         }
-        Err(report.findings.first().map(ToString::to_string).unwrap_or_default().into())
+        Err(report.findings.first().map_or_default(ToString::to_string).into())
     }
 }
 

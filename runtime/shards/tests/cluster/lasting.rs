@@ -123,7 +123,7 @@ impl Scenario {
 
             let shard = shards.iter().find(|shard| Some(shard.id) == node.part_of(key)).unwrap();
             let has_majority = !shard.is_moving && !self.broken.iter().all(|node| shard.nodes.contains(node));
-            let may_stay_locked = key % 2 == 0; // see `EARLY_CALL`
+            let may_stay_locked = key.is_multiple_of(2); // see `EARLY_CALL`
             has_majority && !may_stay_locked
         };
         match request {
@@ -294,7 +294,7 @@ pub(super) fn stored_bytes_are_bounded(view: &View<'_, Cluster>) -> Result<(), S
         let bound = |state: &Lists| 2 * state.bytes() + REPLICA_OVERHEAD_BYTES;
         let bound = states.map(bound).sum::<usize>() + REPLICA_OVERHEAD_BYTES;
         let mut stored = 0;
-        process.node.checkpoint(&mut |record| stored += postcard::to_allocvec(&record).unwrap().len());
+        process.node.checkpoint(&mut |record| stored += postcard::to_vec(&record).unwrap().len());
         if stored > bound {
             return Err(format!("{id} stores {stored} bytes, more than {bound}"));
         }

@@ -40,7 +40,7 @@ impl Subject for Cluster {
         let known = (first_known..=initial_members).map(NodeId);
 
         // In every third plan the programs disagree, and the first leader of the directory decides.
-        let asks_for_positions = [false, true, id.0 % 2 == 0][(plan.seed % 3) as usize];
+        let asks_for_positions = [false, true, id.0.is_multiple_of(2)][(plan.seed % 3) as usize];
         let mut config = if asks_for_positions {
             Config::new::<ListsByPosition>(id, known)
         } else {
@@ -75,7 +75,7 @@ impl Subject for Cluster {
     }
 
     fn encode(&self, record: &Record) -> Option<Vec<u8>> {
-        postcard::to_allocvec(record).ok()
+        postcard::to_vec(record).ok()
     }
 
     fn bandwidth(&self, _: &Plan) -> Bandwidth {
@@ -88,7 +88,7 @@ impl Subject for Cluster {
     }
 
     fn message_bytes(&self, message: &Message) -> usize {
-        postcard::serialize_with_flavor(message, postcard::ser_flavors::Size::default()).unwrap()
+        postcard::serialized_size(message).unwrap()
     }
 
     fn are_equivalent(&self, checkpoint: &Image, records: &Image) -> bool {

@@ -219,7 +219,7 @@ fn subcommand(rest: &[Bytes]) -> (&'static [u8], &[Bytes]) {
 fn unknown(command: &'static str, rest: &[Bytes]) -> CommandError {
     CommandError::UnknownSubcommand {
         command,
-        name: rest.first().map(|name| shown(name, SHOWN_BYTES_MAX)).unwrap_or_default(),
+        name: rest.first().map_or_default(|name| shown(name, SHOWN_BYTES_MAX)),
     }
 }
 

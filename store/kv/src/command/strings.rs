@@ -140,11 +140,11 @@ pub(super) fn msetnx(rest: &[Bytes]) -> Parsed {
 }
 
 fn set_all(command: &'static str, if_none_exists: bool, rest: &[Bytes]) -> Parsed {
-    if rest.len() % 2 != 0 {
+    if !rest.len().is_multiple_of(2) {
         return Err(CommandError::Arity { command });
     }
-    let pair = |pair: &[Bytes]| Some((pair.first()?.clone(), pair.get(1)?.clone()));
-    let pairs = rest.chunks_exact(2).filter_map(pair).collect();
+    let (pairs, _) = rest.as_chunks();
+    let pairs = pairs.iter().map(|[key, value]| (key.clone(), value.clone())).collect();
     Ok(Request::Write(Operation::SetAll { pairs, if_none_exists }))
 }
 

@@ -95,10 +95,10 @@ impl LogClock {
 
     /// Notes a late entry. Returns whether one that was applied a while ago was as late, which is not so during a catch-up.
     fn is_delay_steady(&mut self, entry: Reading) -> bool {
-        if let Some(earlier) = self.late {
-            if earlier.extrapolate(entry.at).abs_diff(entry.ms) <= AGREEMENT_MS_MAX {
-                return entry.at.since(earlier.at) >= AGREEMENT_INTERVAL;
-            }
+        if let Some(earlier) = self.late
+            && earlier.extrapolate(entry.at).abs_diff(entry.ms) <= AGREEMENT_MS_MAX
+        {
+            return entry.at.since(earlier.at) >= AGREEMENT_INTERVAL;
         }
 
         self.late = Some(entry);

@@ -110,7 +110,7 @@ mod tests {
         ];
 
         for (write, bytes) in golden {
-            assert_eq!(postcard::to_allocvec(&write).as_deref(), Ok(bytes));
+            assert_eq!(postcard::to_vec(&write).as_deref(), Ok(bytes));
             assert_eq!(read(bytes).as_ref(), Some(&write));
 
             let is_valid_prefix = |length: &usize| read(&bytes[..*length]).is_some();

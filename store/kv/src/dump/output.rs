@@ -37,10 +37,10 @@ pub(super) fn put(file: &Path, bytes: &[u8]) -> io::Result<()> {
 /// Whether [`put`] would create a file in this directory or below it, or change one of its files, under
 /// whatever name.
 pub(crate) fn would_change(file: &Path, directory: &Path) -> io::Result<bool> {
-    if let Ok(parent) = fs::canonicalize(folder_of(&target(file))) {
-        if parent.ancestors().any(|ancestor| is_same(ancestor, directory)) {
-            return Ok(true);
-        }
+    if let Ok(parent) = fs::canonicalize(folder_of(&target(file)))
+        && parent.ancestors().any(|ancestor| is_same(ancestor, directory))
+    {
+        return Ok(true);
     }
 
     for entry in fs::read_dir(directory)? {

@@ -48,7 +48,7 @@ pub(super) fn is_admin_command(words: &[Bytes]) -> bool {
 /// Returns the error line if the arguments are wrong.
 pub(super) fn parse(words: &[Bytes]) -> Result<Request, Reply> {
     let [_, subcommand, rest @ ..] = words else { return Err(Reply::error(USAGE)) };
-    let action = rest.first().map(|word| word.to_ascii_uppercase()).unwrap_or_default();
+    let action = rest.first().map_or_default(|word| word.to_ascii_uppercase());
     match (subcommand.to_ascii_uppercase().as_slice(), action.as_slice(), rest) {
         (b"INIT", _, []) => Ok(Request::Admin(Command::NewCluster)),
         (b"TRANSFER", _, []) => Ok(Request::Admin(Command::TransferLeadership(None))),
@@ -120,10 +120,10 @@ async fn replace_disk(shared: &Shared, id: NodeId, address: &Address) -> Reply {
 
 /// Replies as soon as the change has begun. Getting the log to a new member can take long.
 async fn change(shared: &Shared, add: Option<(NodeId, Address)>, remove: Option<NodeId>) -> Reply {
-    if let Some((_, address)) = &add {
-        if let Err(rejection) = check_address(shared, address) {
-            return rejection;
-        }
+    if let Some((_, address)) = &add
+        && let Err(rejection) = check_address(shared, address)
+    {
+        return rejection;
     }
 
     let ids = shared.handle.inspect(|core, _| core.raft().members().target()).await;
@@ -132,13 +132,14 @@ async fn change(shared: &Shared, add: Option<(NodeId, Address)>, remove: Option<
 
     // A replacement may be retried after it has removed the old node.
     let is_retry = added.is_some_and(|id| ids.contains(&id));
-    if let Some(removed) = remove {
-        if !is_retry && !ids.contains(&removed) {
-            let members: Vec<_> = ids.iter().map(|id| id.0.to_string()).collect();
-            let members = members.join(", ");
-            let line = format!("ERR node {} is not a member; the members are {members}", removed.0);
-            return Reply::Error(line.into());
-        }
+    if let Some(removed) = remove
+        && !is_retry
+        && !ids.contains(&removed)
+    {
+        let members: Vec<_> = ids.iter().map(|id| id.0.to_string()).collect();
+        let members = members.join(", ");
+        let line = format!("ERR node {} is not a member; the members are {members}", removed.0);
+        return Reply::Error(line.into());
     }
 
     if added.is_some() && added == remove {
@@ -218,6 +219,6 @@ fn describe(core: &Core, known: &BTreeMap<NodeId, Address>) -> String {
 pub(super) fn address_of(id: NodeId, members: &Members, known: &BTreeMap<NodeId, Address>) -> String {
     match members.addresses().get(&id) {
         Some(announced) if !announced.is_empty() => String::from_utf8_lossy(announced).into_owned(),
-        _ => known.get(&id).map(ToString::to_string).unwrap_or_default(),
+        _ => known.get(&id).map_or_default(ToString::to_string),
     }
 }

@@ -148,13 +148,13 @@ impl Pipeline {
 
     fn push_read(&mut self, query: Query, bytes: usize) {
         let keys = scanned_keys(&query);
-        if let Some(Work::Submit(Group::Reads(queries))) = self.work.last_mut() {
-            if self.scanned_keys.saturating_add(keys) <= SCANNED_MAX {
-                self.scanned_keys += keys;
-                self.read_bytes += bytes;
-                queries.push(query);
-                return;
-            }
+        if let Some(Work::Submit(Group::Reads(queries))) = self.work.last_mut()
+            && self.scanned_keys.saturating_add(keys) <= SCANNED_MAX
+        {
+            self.scanned_keys += keys;
+            self.read_bytes += bytes;
+            queries.push(query);
+            return;
         }
 
         self.scanned_keys = keys;
@@ -164,12 +164,12 @@ impl Pipeline {
 
     fn push_write(&mut self, operation: Operation, bytes: usize) {
         self.join_reads(bytes);
-        if let Some(Work::Submit(Group::Writes(operations))) = self.work.last_mut() {
-            if self.write_bytes + bytes <= self.batch_bytes_max {
-                self.write_bytes += bytes;
-                operations.push(operation);
-                return;
-            }
+        if let Some(Work::Submit(Group::Writes(operations))) = self.work.last_mut()
+            && self.write_bytes + bytes <= self.batch_bytes_max
+        {
+            self.write_bytes += bytes;
+            operations.push(operation);
+            return;
         }
 
         self.write_bytes = bytes;

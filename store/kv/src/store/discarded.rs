@@ -49,10 +49,10 @@ impl Discarded {
                 if expiries.pop_first().is_none() {
                     self.expiries.pop();
                 }
-            } else if let Some(items) = self.items.last_mut() {
-                if items.pop_first().is_none() {
-                    self.items.pop();
-                }
+            } else if let Some(items) = self.items.last_mut()
+                && items.pop_first().is_none()
+            {
+                self.items.pop();
             }
         }
     }

@@ -256,7 +256,7 @@ pub(crate) fn repair(keys: u64, differing: u64) -> usize {
     for _ in 0..3 {
         nodes.wake();
         while let Some((to, from, message)) = nodes.network.pop_front() {
-            bytes += postcard::to_allocvec(&message).expect("it has an encoding").len();
+            bytes += postcard::to_vec(&message).expect("it has an encoding").len();
             nodes.stores[to].receive(nodes.now, from, message);
             nodes.poll(to);
         }

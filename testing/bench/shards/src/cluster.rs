@@ -194,7 +194,7 @@ impl<M: Subject> Cluster<M> {
 }
 
 fn encoded_size(value: &impl Serialize) -> u32 {
-    let bytes = postcard::serialize_with_flavor(value, postcard::ser_flavors::Size::default());
+    let bytes = postcard::serialized_size(value);
     bytes.expect("it can be encoded").try_into().expect("it is smaller than 4 GB")
 }
 

@@ -62,17 +62,17 @@ fn parse_line(content: &str) -> Result<ParsedLine<'_>, Mistake> {
         return Ok(ParsedLine::Operation(content));
     }
 
-    if is_logged(content) {
-        if let Some((before, message)) = LOGGERS.iter().find_map(|logger| content.split_once(logger)) {
-            let message = message.trim_start_matches(':').trim_start();
-            let message = message.strip_prefix("- ").unwrap_or(message).trim_start();
-            let is_info = before.split_whitespace().any(|word| word == "INFO");
-            let is_operation = message
-                .split_once(char::is_whitespace)
-                .is_some_and(|(process, rest)| is_process(process) && rest.trim_start().starts_with(':'));
-            if is_info && is_operation {
-                return Ok(ParsedLine::Operation(message));
-            }
+    if is_logged(content)
+        && let Some((before, message)) = LOGGERS.iter().find_map(|logger| content.split_once(logger))
+    {
+        let message = message.trim_start_matches(':').trim_start();
+        let message = message.strip_prefix("- ").unwrap_or(message).trim_start();
+        let is_info = before.split_whitespace().any(|word| word == "INFO");
+        let is_operation = message
+            .split_once(char::is_whitespace)
+            .is_some_and(|(process, rest)| is_process(process) && rest.trim_start().starts_with(':'));
+        if is_info && is_operation {
+            return Ok(ParsedLine::Operation(message));
         }
     }
 

@@ -94,7 +94,7 @@ impl Recording {
 
     /// Reads the text again and compares. This finds what the format cannot express.
     fn check_round_trip(&self, text: &str, format: Format) -> Result<(), FormatError> {
-        let reread = Self::read(text, format).map(|reread| reread.entries).unwrap_or_default();
+        let reread = Self::read(text, format).map_or_default(|reread| reread.entries);
         let mut expected = Cow::Borrowed(&self.entries);
         if format.is_of_sessions() {
             let mut sessions = Sessions::from_entries(&self.entries)?;

@@ -53,10 +53,10 @@ impl Sessions {
         let keys_with_zero: BTreeSet<u64> =
             ops.filter_map(|op| if let RegisterOp::Write(key, 0) = op { Some(*key) } else { None }).collect();
         for op in self.transactions.iter_mut().flat_map(|txn| &mut txn.ops) {
-            if let RegisterOp::Read(key, value @ Some(0)) = op {
-                if !keys_with_zero.contains(key) {
-                    *value = None;
-                }
+            if let RegisterOp::Read(key, value @ Some(0)) = op
+                && !keys_with_zero.contains(key)
+            {
+                *value = None;
             }
         }
     }

@@ -206,7 +206,7 @@ impl Explanation {
     pub fn headline(&self) -> String {
         let culprit = self.operations.get(self.culprit);
         let Some(Shown { process, op, ret, .. }) = culprit else { return String::new() };
-        let of_key = self.key.as_ref().map(|key| format!(" of key {key}")).unwrap_or_default();
+        let of_key = self.key.as_ref().map_or_default(|key| format!(" of key {key}"));
         match ret {
             Some(ret) => format!("no order{of_key} explains that `{op}` of process {process} returned {ret}"),
             None => format!("no order{of_key} explains that `{op}` of process {process} returned"),

@@ -226,10 +226,10 @@ impl<S: Nondeterministic> KeyCheck<'_, S> {
 
 impl<'a, S: Nondeterministic> Check<'a, S> {
     fn new(spec: &S, key: &S::Key, calls: &Calls<'a, S>, options: Options) -> Self {
-        if options.shortcuts {
-            if let Some(decided) = Self::by_shortcut(spec, key, calls) {
-                return decided;
-            }
+        if options.shortcuts
+            && let Some(decided) = Self::by_shortcut(spec, key, calls)
+        {
+            return decided;
         }
 
         let Some(subhistory) = Subhistory::new(spec, calls, &options, OPEN_MAX) else {

@@ -98,15 +98,10 @@ impl<K: Clone + Eq, V: Clone + Eq> Checker<'_, '_, '_, K, V> {
         for version in registers.versions.iter() {
             let Some(base) = registers.base_of(version) else { continue };
 
-            if let Some(written_base) = registers.versions.get(base) {
-                if self.history.is_aborted(written_base.txn) {
-                    self.findings.add_updates(
-                        Anomaly::DirtyUpdate,
-                        version.key,
-                        written_base.txn,
-                        version.txn,
-                    );
-                }
+            if let Some(written_base) = registers.versions.get(base)
+                && self.history.is_aborted(written_base.txn)
+            {
+                self.findings.add_updates(Anomaly::DirtyUpdate, version.key, written_base.txn, version.txn);
             }
 
             match first_updaters[base] {

@@ -113,10 +113,10 @@ impl RegisterHistory {
                     let Some(&latest) = writes.ops[..*visible_count].last() else { continue };
 
                     self.check_visible_write(&clocks, latest, read)?;
-                    if let Kind::ReadFrom(source) = op.kind {
-                        if latest != source {
-                            conflicts.push((latest, source));
-                        }
+                    if let Kind::ReadFrom(source) = op.kind
+                        && latest != source
+                    {
+                        conflicts.push((latest, source));
                     }
                 }
             }

@@ -264,10 +264,10 @@ impl<'a, S: Nondeterministic> Sequencer<'a, S> {
             self.stuck.waiting = next_ops.iter().map(|(id, _)| *id).collect();
         }
 
-        if self.options.reductions.has(Reduction::ReadsAtOnce) {
-            if let Some(read) = next_ops.iter().find(|(id, process)| self.is_legal_read(*id, *process)) {
-                next_ops = vec![*read];
-            }
+        if self.options.reductions.has(Reduction::ReadsAtOnce)
+            && let Some(read) = next_ops.iter().find(|(id, process)| self.is_legal_read(*id, *process))
+        {
+            next_ops = vec![*read];
         }
 
         // The earliest invocation comes last, and is therefore tried first.

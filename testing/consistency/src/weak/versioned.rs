@@ -130,10 +130,10 @@ impl VersionedHistory {
 
         let mut write_of_version: BTreeMap<(&K, &V), OpIndex> = BTreeMap::new();
         for (index, op) in indexes(ops.len()).zip(ops) {
-            if let SessionAction::Wrote(version) = &op.action {
-                if let Some(first) = write_of_version.insert((&op.key, version), index) {
-                    return Err(VersionError::InstalledTwice { first: first.index(), second: index.index() });
-                }
+            if let SessionAction::Wrote(version) = &op.action
+                && let Some(first) = write_of_version.insert((&op.key, version), index)
+            {
+                return Err(VersionError::InstalledTwice { first: first.index(), second: index.index() });
             }
         }
 

@@ -177,7 +177,7 @@ fn prefixed(first: u8, bytes: &[u8]) -> Vec<u8> {
 fn encoded<T: Serialize>(first: u8, values: &[T]) -> Vec<u8> {
     let mut bytes = vec![first];
     for value in values {
-        bytes.extend(postcard::to_allocvec(value).expect("an encoding has no limit"));
+        bytes.extend(postcard::to_vec(value).expect("an encoding has no limit"));
     }
     bytes
 }
@@ -426,7 +426,7 @@ fn run_raft_cluster(seed: u64) -> RaftRun {
         }
 
         order += 1;
-        if order % SUBMIT_EVERY == 0 && nodes[&id].0.waiting().is_none() {
+        if order.is_multiple_of(SUBMIT_EVERY) && nodes[&id].0.waiting().is_none() {
             let id = ids[usize::try_from(rng.below(ids.len() as u64)).unwrap_or(0)];
             let payload = |length| Bytes::from(vec![b'p'; length]);
             let command = match rng.below(4) {
@@ -469,11 +469,11 @@ fn run_raft_cluster(seed: u64) -> RaftRun {
         }
     }
 
-    if seed % 3 == 0 {
+    if seed.is_multiple_of(3) {
         turns.insert(CRASH_TURN, Turn { after_us: 5, happening: Happening::Crash(1) });
     }
 
-    if seed % 2 == 0 {
+    if seed.is_multiple_of(2) {
         let (raft, _) = &nodes[&raft::ID];
         records.clear();
         raft.checkpoint(&mut |record| records.push(record));
@@ -597,7 +597,7 @@ const LOAD_LIMITS_AS_JSON: u8 = 11;
 
 fn stored(kind: u8, value: &impl Serialize) -> Vec<u8> {
     let mut bytes = vec![kind];
-    bytes.extend(postcard::to_allocvec(value).expect("values can be stored"));
+    bytes.extend(postcard::to_vec(value).expect("values can be stored"));
     bytes
 }
 
@@ -672,5 +672,5 @@ fn changes(seed: u64) -> Vec<u8> {
     };
 
     let changes: Vec<_> = (0..12 + seed).map(|_| change()).collect();
-    postcard::to_allocvec(&changes).expect("changes can be stored")
+    postcard::to_vec(&changes).expect("changes can be stored")
 }

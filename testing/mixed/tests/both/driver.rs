@@ -127,7 +127,7 @@ impl<M: Adapter> Driver<M> {
 }
 
 fn encode(value: &impl Serialize) -> Vec<u8> {
-    postcard::to_allocvec(value).unwrap()
+    postcard::to_vec(value).unwrap()
 }
 
 pub fn try_decode<T: DeserializeOwned>(bytes: &[u8]) -> Option<T> {

@@ -97,7 +97,7 @@ impl<Op: Exported> History<Op> {
         let mut processes = Processes::of(self);
         let mut lines = String::new();
         for (index, entry) in self.entries().iter().enumerate() {
-            let key = entry.op.key().map(|key| format!(", :key {key}")).unwrap_or_default();
+            let key = entry.op.key().map_or_default(|key| format!(", :key {key}"));
             let kind = match kind(entry) {
                 Kind::Invoke => "invoke",
                 Kind::Ok => "ok",

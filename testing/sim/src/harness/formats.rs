@@ -66,11 +66,11 @@ pub fn round_trips<T: Value>(value: T) {
 macro_rules! __encode_with_postcard {
     () => {
         fn encode(&self, record: &$crate::RecordOf<Self>) -> Option<Vec<u8>> {
-            postcard::to_allocvec(record).ok()
+            postcard::to_vec(record).ok()
         }
 
         fn encode_message(&self, message: &$crate::MessageOf<Self>) -> Option<Vec<u8>> {
-            postcard::to_allocvec(message).ok()
+            postcard::to_vec(message).ok()
         }
     };
 }

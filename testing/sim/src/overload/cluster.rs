@@ -3,7 +3,6 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use bytes::Bytes;
-use postcard::ser_flavors::Size;
 use quorate_machine::{Chance, Lab, NodeId, Rng, Tag, Time};
 
 use super::{
@@ -166,7 +165,7 @@ impl<W: Workload> Cluster<W> {
         let write = self.workload.write(&mut self.lab, id, nth, self.payload.clone());
         self.record(write, Access::Write);
 
-        if nth % WRITES_PER_READ == 0 {
+        if nth.is_multiple_of(WRITES_PER_READ) {
             let read = self.workload.read(&mut self.lab, id, nth);
             if read.is_some() {
                 self.record(read, Access::Read);
@@ -295,7 +294,7 @@ impl<W: Workload> Cluster<W> {
             return;
         }
 
-        let encoded = postcard::serialize_with_flavor(&message, Size::default());
+        let encoded = postcard::serialized_size(&message);
         let bytes = FRAME_BYTES + encoded.expect("a message can be encoded");
         self.bytes_sent += bytes;
 

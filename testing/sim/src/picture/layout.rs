@@ -93,7 +93,7 @@ impl<'a> Layout<'a> {
             sync_delays: lanes::sync_delays(moments, &rows, bottom),
             bars: lanes::bars(moments, &rows, bottom),
             roles,
-            past: violation_at.map(|index| causes.past(index)).unwrap_or_default(),
+            past: violation_at.map_or_default(|index| causes.past(index)),
             rows,
             causes,
             violation_at,

@@ -51,7 +51,7 @@ pub(crate) fn page(layout: &Layout<'_>, report: &Report, plan: &Plan) -> String 
         ("head", framed(&Head(layout), "head", (layout.width, Head::HEIGHT))),
         ("body", framed(&Body(layout), "body", (layout.width, layout.height))),
         ("legend", framed(&legend, "legend", (LEGEND_WIDTH, legend.height()))),
-        ("why", report.explanation.as_deref().map(explanation_html).unwrap_or_default()),
+        ("why", report.explanation.as_deref().map_or_default(explanation_html)),
         ("plan", escaped_lines(&plan.to_string())),
         ("data", json(&data(layout))),
     ])
@@ -205,7 +205,7 @@ fn describe_step<'a>(step: &'a Stepped, texts: &mut Texts<'a>, data: &mut Moment
 
     let done = step.done.iter().map(|done| match done {
         Done::Sent { to, letter: number, fate, text } => {
-            let fate = fate.word().map(|word| format!(" ({word})")).unwrap_or_default();
+            let fate = fate.word().map_or_default(|word| format!(" ({word})"));
             let message = if *number == NO_MESSAGE { String::new() } else { format!(", message {number}") };
             (format!("send {to}{message}{fate}"), texts.number(text))
         }

@@ -45,7 +45,7 @@ const SEPARATOR_CHARS: usize = 3;
 pub(crate) fn rows(moments: &[Moment], causes: &Causality) -> (Vec<Row>, i32) {
     let mut rows: Vec<Row> = Vec::with_capacity(moments.len());
     let mut bottom = TOP;
-    let mut before = moments.first().map(|moment| moment.at).unwrap_or_default();
+    let mut before = moments.first().map_or_default(|moment| moment.at);
     for (index, moment) in moments.iter().enumerate() {
         let elapsed = moment.at.since(before);
         let gap = gap_pixels(u64::try_from(elapsed.as_nanos()).unwrap_or(u64::MAX));
@@ -110,7 +110,7 @@ fn words(happening: &Happening, role: Option<&str>) -> Vec<(&'static str, String
             vec![("dim", format!("message {number} to {to}: {word}"))]
         }
         Happening::Synced { node, upto } => {
-            let upto = upto.map(|ticket| format!(" up to {}", ticket.0)).unwrap_or_default();
+            let upto = upto.map_or_default(|ticket| format!(" up to {}", ticket.0));
             vec![("dim", format!("{node} synced{upto}"))]
         }
         Happening::Checkpointed { node, .. } => vec![("dim", format!("{node} has a new checkpoint"))],
@@ -136,7 +136,7 @@ fn step_words(step: &Stepped, role: Option<&str>) -> Vec<(&'static str, String)>
         Fed::Woken => (" wakes".to_owned(), String::new()),
     };
 
-    let role = role.map(|role| format!(" as {}", shorten(role, ROLE_CHARS_MAX))).unwrap_or_default();
+    let role = role.map_or_default(|role| format!(" as {}", shorten(role, ROLE_CHARS_MAX)));
     let used: usize = [&name, &verb, &role].map(|part| part.chars().count()).iter().sum();
     let available = TEXT_COLUMNS.saturating_sub(used);
 

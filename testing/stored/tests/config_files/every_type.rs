@@ -21,7 +21,7 @@ use super::loaders::{Flattened, LOADERS, Loader};
 type Load = fn(Loader, &Value) -> Result<Vec<u8>, String>;
 
 fn encode<T: Serialize>(value: &T) -> Vec<u8> {
-    postcard::to_allocvec(value).unwrap()
+    postcard::to_vec(value).unwrap()
 }
 
 fn check<T: Serialize + DeserializeOwned>(file: &Value) {

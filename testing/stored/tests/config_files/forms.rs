@@ -35,8 +35,8 @@ fn a_duration_is_read_exactly() {
         (json!("1 s"), Duration::from_secs(1)),
         (json!("2m"), Duration::from_secs(120)),
         (json!("2min"), Duration::from_secs(120)),
-        (json!("0.25h"), Duration::from_secs(900)),
-        (json!("2d"), Duration::from_secs(172_800)),
+        (json!("0.25h"), Duration::from_mins(15)),
+        (json!("2d"), Duration::from_hours(48)),
         (json!("18446744073709551615.999999999s"), Duration::MAX),
         (json!([1, 2]), Duration::new(1, 2)),
     ];

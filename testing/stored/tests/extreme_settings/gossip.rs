@@ -40,7 +40,7 @@ impl Workload for Cluster {
     }
 
     fn commands(_: &Self::Machine, number: usize) -> Vec<Command> {
-        let value = if number % 4 == 0 { None } else { Some(payload(number)) };
+        let value = if number.is_multiple_of(4) { None } else { Some(payload(number)) };
         vec![
             Command::Join(vec![SEED_NODE.to_string().into()]),
             Command::Tell(payload(number)),

@@ -33,7 +33,7 @@ impl Workload for Cluster {
         trial.vary("snapshot_piece_bytes", &mut config.snapshot_piece_bytes);
 
         let previous = self.appliers.remove(&id);
-        let words = previous.as_ref().map(|applier| applier.state().clone()).unwrap_or_default();
+        let words = previous.as_ref().map_or_default(|applier| applier.state().clone());
         let mut state = Persistent::new(words)
             .with_trailing_log_bytes(trial.get("trailing_log_bytes").unwrap_or(100))
             .with_archive_bytes_max(trial.get("archive_bytes_max").unwrap_or(1 << 30))

@@ -46,7 +46,7 @@ impl Cluster {
     /// membership changes and leadership transfers.
     pub fn aimed_plan(&self, seed: u64) -> Plan {
         // Short plans leave the cluster to recover from a state that later commands would have replaced.
-        let (safety, commands_max) = if seed % 2 == 0 { (5_000, 60) } else { (2_500, 10) };
+        let (safety, commands_max) = if seed.is_multiple_of(2) { (5_000, 60) } else { (2_500, 10) };
         let safety = Duration::from_millis(safety);
         let bounds =
             Bounds { nodes: 5..=5, disks_lost_max: 0, faults_max: 2, commands_max, safety, ..churn() };

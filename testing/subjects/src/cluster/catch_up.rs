@@ -22,7 +22,7 @@ impl Cluster {
     pub fn catch_up_plan(&self, seed: u64) -> Plan {
         let bounds = Bounds { nodes: 5..=5, commands_max: 10, safety: Duration::from_secs(5), ..churn() };
         let mut plan = generate::calm(with_tight_limits(seed), &bounds);
-        let replays = seed % 2 == 0;
+        let replays = seed.is_multiple_of(2);
         if replays {
             plan.network.replay = Chance::ppm(400_000);
             plan.network.replay_span = 2 * ELECTION_TIMEOUT;

@@ -166,7 +166,7 @@ impl CompactedPrefix {
     /// Returns the index if it has increased since the disks were last inspected.
     pub(crate) fn poll_advance(&mut self, view: &View<'_, Cluster>) -> Option<Index> {
         self.steps += 1;
-        if self.steps % Self::POLL_EVERY != 0 {
+        if !self.steps.is_multiple_of(Self::POLL_EVERY) {
             return None;
         }
         let upto = view.nodes().iter().map(|node| node.image().base.index).min()?;

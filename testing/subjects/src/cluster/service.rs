@@ -174,7 +174,7 @@ impl Service {
 
     /// Ends this command, and returns its operations.
     fn complete(&mut self, tag: Tag) -> Vec<(Tag, RegisterOp<u64>)> {
-        self.pending.remove(&tag).map(|request| request.ops(tag).collect()).unwrap_or_default()
+        self.pending.remove(&tag).map_or_default(|request| request.ops(tag).collect())
     }
 
     fn apply(&mut self, index: Index, entry: &Entry) {

@@ -231,7 +231,7 @@ impl Model {
                 let origin = self.members.row(errand.origin).unwrap_or(&message.sender);
                 max += message.sender.address.len().saturating_sub(origin.address.len());
             }
-            let bytes = postcard::to_allocvec(message).map_err(|error| error.to_string())?.len();
+            let bytes = postcard::to_vec(message).map_err(|error| error.to_string())?.len();
             ensure!(bytes <= max, "it sends {bytes} bytes");
         }
         Ok(())

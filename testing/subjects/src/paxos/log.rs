@@ -119,7 +119,7 @@ impl Cluster {
     /// The initial voters: all nodes, or the first one or three if the voters change.
     fn first_voters(self, plan: &Plan) -> Voters {
         let all = u64::from(plan.nodes);
-        let before_changes = if plan.seed % 4 == 0 { 1 } else { 3 };
+        let before_changes = if plan.seed.is_multiple_of(4) { 1 } else { 3 };
         let voters = if self.changes_voters { all.min(before_changes) } else { all };
         Voters::majority((1..=voters).map(NodeId)).expect("distinct ids")
     }

@@ -216,7 +216,7 @@ const MARKS: &[&str] = &[
 
 /// The simulator's random fault schedules, half of them with many short faults.
 pub fn plan(seed: u64) -> Plan {
-    let faults = if seed % 2 == 0 { Bounds::default() } else { plans::churn() };
+    let faults = if seed.is_multiple_of(2) { Bounds::default() } else { plans::churn() };
     let mut plan = generate::mix(seed, &Bounds { commands_max: 60, ..faults });
 
     // Each edge case is submitted after an outcome, and times out if a majority has no slot for its register.

@@ -86,7 +86,7 @@ pub fn lease_plan(seed: u64) -> Plan {
 
 /// Whether this is a joining node that is started with only one of the initial members.
 const fn has_one_contact(id: NodeId, plan: &Plan) -> bool {
-    id.0 > INITIAL_MEMBERS && plan.seed / 8 % 2 == 0
+    id.0 > INITIAL_MEMBERS && (plan.seed / 8).is_multiple_of(2)
 }
 
 /// The nodes that are up and know who the members are, or once were. A joining node knows only its contacts
@@ -125,7 +125,7 @@ impl Protocol for Cluster {
     }
 
     fn expects_checkpoints(seed: u64) -> bool {
-        seed % 3 == 0
+        seed.is_multiple_of(3)
     }
 
     fn are_equivalent(&self, checkpoint: &Image, records: &Image) -> bool {

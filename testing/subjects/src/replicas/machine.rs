@@ -355,11 +355,11 @@ impl Replica {
             return;
         }
 
-        if let Some(open) = self.open.get_mut(&op) {
-            if let Access::Read(key) = open.access {
-                open.cell = self.held.get(&key).copied().unwrap_or_default();
-                self.finish(op, out);
-            }
+        if let Some(open) = self.open.get_mut(&op)
+            && let Access::Read(key) = open.access
+        {
+            open.cell = self.held.get(&key).copied().unwrap_or_default();
+            self.finish(op, out);
         }
     }
 
@@ -433,7 +433,7 @@ impl Replica {
             self.lead(now, out);
         }
 
-        if self.ticks % GOSSIP_TICKS == 0 {
+        if self.ticks.is_multiple_of(GOSSIP_TICKS) {
             let held = self.held.clone();
             for node in self.others() {
                 out.send(node, Message::Store { op: None, held: held.clone() });

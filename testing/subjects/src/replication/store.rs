@@ -167,7 +167,7 @@ impl Subject for Cluster {
             let values = |node: &&Store| -> Vec<_> {
                 node.versions(&key).iter().filter(|version| version.value.is_some()).cloned().collect()
             };
-            let of_first = nodes.first().map(values).unwrap_or_default();
+            let of_first = nodes.first().map_or_default(values);
             if let Some(other) = nodes.iter().find(|node| values(node) != of_first) {
                 return Err(format!("the nodes differ in {key:?}: one has {:?}", other.versions(&key)));
             }
@@ -247,7 +247,7 @@ const RISKY_PURGE: &str = "a purge could have completed a read";
 /// The simulator's random fault schedules, half of them with many short faults.
 pub fn plan(seed: u64) -> Plan {
     let bounds = Bounds { commands_max: 40, ..Bounds::default() };
-    if seed % 2 == 0 {
+    if seed.is_multiple_of(2) {
         return generate::mix(seed, &bounds);
     }
 

@@ -212,7 +212,7 @@ impl Node {
             (Bug::NeverResends, Effect::Send { message: Message::Store(_), .. }) if self.heard > 3 => {}
             (Bug::NeverAnswers, Effect::Emit(_)) => {}
             (Bug::LooksDown, Effect::Send { to, .. }) if to > self.id => {}
-            (Bug::TossesACoin, Effect::Emit(Event::Refused { .. })) if self.seed % 2 == 0 => {}
+            (Bug::TossesACoin, Effect::Emit(Event::Refused { .. })) if self.seed.is_multiple_of(2) => {}
             (Bug::AnswersTwice, Effect::Emit(event)) => {
                 out.emit(event.clone());
                 out.emit(event);
@@ -241,11 +241,11 @@ impl Node {
                 self.inner.step(now, Input::Persisted(out.issued()), out);
             }
             Bug::NeverResends | Bug::CheckpointsHalf => self.heard += 1,
-            Bug::WritesReset if writes && self.newest() % 4 == 0 => {
+            Bug::WritesReset if writes && self.newest().is_multiple_of(4) => {
                 out.note(Version { number: 0, value: RESET });
             }
             Bug::WritesNonsense if writes => out.note(Version { number: 0, value: NONSENSE }),
-            Bug::Impure if OUTSIDE.fetch_add(1, Ordering::Relaxed) % 3 == 0 => {
+            Bug::Impure if OUTSIDE.fetch_add(1, Ordering::Relaxed).is_multiple_of(3) => {
                 out.send(self.peer(), Message::Stored { number: 0 });
             }
             Bug::Floods => {

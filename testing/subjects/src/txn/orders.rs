@@ -49,7 +49,7 @@ pub(super) fn start(rng: &mut Rng) -> Command {
 
 /// Whether an operator reports the price of this order, without the encoding of its script.
 pub(super) const fn is_priced_by_hand(saga: SagaId) -> bool {
-    saga.number % 4 == 0
+    saga.number.is_multiple_of(4)
 }
 
 /// Runs the step and returns its report, if the step belongs to an order.

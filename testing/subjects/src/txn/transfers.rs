@@ -70,8 +70,8 @@ impl Subject for Transfers {
         seed: Seed,
         now: Time,
     ) -> Result<Commit, RecoverError> {
-        let cooperative_termination = plan.seed % 3 > 0 || Rng::new(seed.number()).below(3) == 0;
-        let forget_at_once = has_careless_callers(plan) && seed.number() % 2 == 0;
+        let cooperative_termination = !plan.seed.is_multiple_of(3) || Rng::new(seed.number()).below(3) == 0;
+        let forget_at_once = has_careless_callers(plan) && seed.number().is_multiple_of(2);
         let config = Config { forget_at_once, cooperative_termination, ..config };
 
         if has_old_wal(plan, config.id) {
@@ -324,10 +324,10 @@ impl Invariant<Transfers> for Atomicity {
     fn after(&mut self, view: &View<'_, Transfers>, step: &Step<'_, Transfers>) -> Result<(), String> {
         let applied = |txn| view.node(step.node).and_then(|node| node.app().applied.get(txn).copied());
         for event in events(step) {
-            if let Event::Finish { txn, outcome: Outcome::Commit } = event {
-                if applied(txn).is_none() {
-                    return Err(format!("{} is to commit {txn}, and has undone it", step.node));
-                }
+            if let Event::Finish { txn, outcome: Outcome::Commit } = event
+                && applied(txn).is_none()
+            {
+                return Err(format!("{} is to commit {txn}, and has undone it", step.node));
             }
 
             let reported = match event {
@@ -541,7 +541,7 @@ pub fn plan(seed: u64) -> Plan {
     if seed % 10 == 9 {
         return one_broken_link(seed, &bounds);
     }
-    if seed % 2 == 0 {
+    if seed.is_multiple_of(2) {
         return generate::mix(seed, &bounds);
     }
 

@@ -90,10 +90,10 @@ impl Requests {
         self.answered.push_back(token);
         self.answer_count += 1;
 
-        if self.answered.len() > ANSWERS_MAX {
-            if let Some(oldest) = self.answered.pop_front() {
-                self.answers.remove(&oldest);
-            }
+        if self.answered.len() > ANSWERS_MAX
+            && let Some(oldest) = self.answered.pop_front()
+        {
+            self.answers.remove(&oldest);
         }
     }
 }

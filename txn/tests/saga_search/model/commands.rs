@@ -73,11 +73,11 @@ impl Model {
         let Some(design) = self.designs.iter().position(|design| design.name == plan) else {
             return self.reject(marks::UNKNOWN_PLAN, Refusal::UnknownPlan);
         };
-        if let Some(id) = id {
-            if let Some(number) = self.find_saga(id, plan, input)? {
-                self.repeat_start(tag, number);
-                return Ok(None);
-            }
+        if let Some(id) = id
+            && let Some(number) = self.find_saga(id, plan, input)?
+        {
+            self.repeat_start(tag, number);
+            return Ok(None);
         }
 
         self.check_size(input)?;

@@ -255,7 +255,7 @@ async fn respond<R>(answer: Answer, key: Key, attempt: u32, value: R) -> Result<
         Answer::Done => Ok(value),
         Answer::Failed => Err(NotDone::Refused(refusal_of(key))),
         Answer::Pending => Err(NotDone::Pending),
-        Answer::Unknown if attempt % 2 == 0 => future::pending().await,
+        Answer::Unknown if attempt.is_multiple_of(2) => future::pending().await,
         Answer::Unknown => Err(error_of(key, attempt).into()),
     }
 }

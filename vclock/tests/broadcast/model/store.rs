@@ -48,11 +48,11 @@ struct ImageHead {
 
 impl Store {
     pub(super) fn new(disk: &Image) -> Self {
-        let serialized = postcard::to_allocvec(disk).expect("an image can be serialized");
+        let serialized = postcard::to_vec(disk).expect("an image can be serialized");
         let head: ImageHead = postcard::from_bytes(&serialized).expect("the format of an image is fixed");
 
         let mut store = Self {
-            cut: head.snapshot.map(|snapshot| snapshot.cut).unwrap_or_default(),
+            cut: head.snapshot.map_or_default(|snapshot| snapshot.cut),
             base: head.base,
             delivered: VClock::new(),
             stored: disk.entries().map(|entry| (entry.dot, Arc::new(entry.clone()))).collect(),

@@ -184,10 +184,10 @@ impl<S: PersistentStateMachine, Q: Query<S>> Applier<S, Q> {
         let received = self.sink.consume(chunk, self.database.state_mut())?;
 
         // The rows need disk space, and no follower can catch up across the gap that the install leaves.
-        if self.sink.is_staging() {
-            if let Some(archive) = &mut self.archive {
-                archive.clear();
-            }
+        if self.sink.is_staging()
+            && let Some(archive) = &mut self.archive
+        {
+            archive.clear();
         }
         // The staging area may be in the database, which should not collect gigabytes for one sync.
         self.is_dirty = true;

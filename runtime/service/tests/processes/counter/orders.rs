@@ -129,7 +129,7 @@ fn check_calls(lines: &str, orders: u64) {
 }
 
 const fn is_declined(order: u64) -> bool {
-    order % 5 == 0
+    order.is_multiple_of(5)
 }
 
 /// All nodes append their calls to this file.

@@ -146,7 +146,7 @@ impl Explanation {
 
     /// Describes what an operation would do, in one sentence.
     pub fn tell(&self, operation: usize, next: &Next) -> String {
-        let op = self.operations.get(operation).map(Shown::label).unwrap_or_default();
+        let op = self.operations.get(operation).map_or_default(Shown::label);
         match next {
             Next::Refused(reason) => reason.clone(),
             Next::Idle => format!("`{op}` changes nothing"),

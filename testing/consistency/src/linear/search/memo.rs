@@ -88,10 +88,10 @@ impl<T: Clone + Eq + Hash, const N: usize> Memo<T, N> {
         };
         let insertion = self.fingerprints.insert([hash.h1, hash.h2], position, linearized, &has_same_key);
 
-        if let Some(keys) = &mut self.exact_keys {
-            if keys.len() < self.fingerprints.entry_count {
-                keys.push(ExactKey { position, returning_later, state: state.clone() });
-            }
+        if let Some(keys) = &mut self.exact_keys
+            && keys.len() < self.fingerprints.entry_count
+        {
+            keys.push(ExactKey { position, returning_later, state: state.clone() });
         }
         insertion
     }

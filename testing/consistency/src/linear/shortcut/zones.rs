@@ -41,10 +41,10 @@ pub(crate) fn decide<V: Ord>(initial: &V, calls: &[Span<Access<'_, V>>]) -> Opti
 fn assign_clusters<V: Ord>(initial: &V, calls: &[Span<Access<'_, V>>]) -> Option<Vec<Option<usize>>> {
     let mut clusters = BTreeMap::from([(initial, INITIAL_CLUSTER)]);
     for span in calls {
-        if let Access::Write(value) = span.access {
-            if clusters.insert(value, clusters.len()).is_some() {
-                return None;
-            }
+        if let Access::Write(value) = span.access
+            && clusters.insert(value, clusters.len()).is_some()
+        {
+            return None;
         }
     }
 

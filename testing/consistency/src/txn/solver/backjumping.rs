@@ -101,10 +101,10 @@ impl Backjumping {
                 && !closure.has_write_order(polygraph, pair.second, pair.first)
         };
 
-        if let Some(pair) = self.last_reversed.take() {
-            if is_open(pair) {
-                return Some(pair);
-            }
+        if let Some(pair) = self.last_reversed.take()
+            && is_open(pair)
+        {
+            return Some(pair);
         }
 
         let pairs = self.subproblems.last()?;

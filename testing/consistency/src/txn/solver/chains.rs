@@ -112,10 +112,10 @@ fn link_sessions(moments: Moments, sessions: &Sessions, graph: &Adjacency) -> Ne
         visited += 1;
 
         let mut ended = ended_before[moment];
-        if let Some(beginning) = beginning_at[moment] {
-            if let Some(previous) = ended.iter().find(|ended| next_sessions[ended.session].is_none()) {
-                next_sessions[previous.session] = Some(beginning);
-            }
+        if let Some(beginning) = beginning_at[moment]
+            && let Some(previous) = ended.iter().find(|ended| next_sessions[ended.session].is_none())
+        {
+            next_sessions[previous.session] = Some(beginning);
         }
         ended.remove_linked(&next_sessions);
         if let Some(session) = ending_at[moment] {

@@ -41,7 +41,7 @@ impl Moments {
     }
 
     pub(super) const fn is_start(self, moment: MomentId) -> bool {
-        !self.is_split || moment.0 % 2 == 0
+        !self.is_split || moment.0.is_multiple_of(2)
     }
 
     pub(super) const fn is_commit(self, moment: MomentId) -> bool {

@@ -169,7 +169,7 @@ fn slow_down_one_node<W: Workload>(cluster: &mut Cluster<W>, scenario: Scenario)
 /// Stalls a client's node during a write, and then idles for a minute. With an odd seed, the stall outlasts
 /// the timeouts of elections and commands.
 fn stall_and_idle<W: Workload>(cluster: &mut Cluster<W>, seed: u64) {
-    let stall = if seed % 2 == 0 { 240 * MILLI } else { 4 * SECOND };
+    let stall = if seed.is_multiple_of(2) { 240 * MILLI } else { 4 * SECOND };
     cluster.stall(cluster.clients[0], stall);
     cluster.submit();
     cluster.run(stall + 60 * SECOND);

@@ -71,7 +71,7 @@ impl fmt::Display for Row {
             caught.join(", "),
             fastest.map_or("", |bag| bag.generator.as_str()),
             seeds.unwrap_or_default(),
-            fastest.and_then(Bag::median_took).map(millis).unwrap_or_default(),
+            fastest.and_then(Bag::median_took).map_or_default(millis),
             missed_by.join(", "),
         )
     }
@@ -128,9 +128,7 @@ impl Hunted {
             }
 
             let mut line = vec![row.bug.clone()];
-            line.extend(
-                self.generators.iter().map(|generator| row.bag(generator).map(cell).unwrap_or_default()),
-            );
+            line.extend(self.generators.iter().map(|generator| row.bag(generator).map_or_default(cell)));
             lines.push(line);
         }
 

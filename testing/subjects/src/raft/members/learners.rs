@@ -32,10 +32,11 @@ impl Invariant<Cluster> for LearnersFollow {
         }
 
         for effect in step.effects {
-            if let Effect::Send { to, message } = effect {
-                if matches!(message.body, Body::Vote { .. }) && is_learner(member, *to) {
-                    return Err(format!("{} asks {to} for its vote", step.node));
-                }
+            if let Effect::Send { to, message } = effect
+                && matches!(message.body, Body::Vote { .. })
+                && is_learner(member, *to)
+            {
+                return Err(format!("{} asks {to} for its vote", step.node));
             }
         }
 

@@ -16,7 +16,7 @@ pub(super) const TOO_MANY_OUTCOMES: &str = "a start found too many young outcome
 
 /// In the other runs, each id has one saga forever.
 const fn forgets_outcomes(plan: &Plan) -> bool {
-    plan.seed % 3 == 0
+    plan.seed.is_multiple_of(3)
 }
 
 /// Draws how long a node that starts now remembers outcomes.

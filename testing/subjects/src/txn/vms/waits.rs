@@ -54,10 +54,10 @@ impl Invariant<Vms> for WaitsEndWithACall {
         if step.kind == StepKind::Started {
             self.waiting.retain(|key| !is_local(key));
         }
-        if step.kind == StepKind::Wake {
-            if let Some(key) = self.waiting.iter().find(|key| is_local(key) && abandons(step, **key)) {
-                return Err(format!("the pending call {key} is abandoned without being made again"));
-            }
+        if step.kind == StepKind::Wake
+            && let Some(key) = self.waiting.iter().find(|key| is_local(key) && abandons(step, **key))
+        {
+            return Err(format!("the pending call {key} is abandoned without being made again"));
         }
 
         self.waiting.extend(reported_pending(view, step));
@@ -193,10 +193,10 @@ impl Invariant<Vms> for WaitsExpire {
 
         // A response can free a slot, so it precedes the calls of its step.
         let is_accepted = events(step).any(|event| matches!(event, Event::Noted { .. }));
-        if let Some(response) = response(view, step) {
-            if is_accepted {
-                self.on_response(response, now);
-            }
+        if let Some(response) = response(view, step)
+            && is_accepted
+        {
+            self.on_response(response, now);
         }
 
         for event in events(step) {

@@ -164,10 +164,11 @@ impl<'a> Comparison<'a> {
 
     /// Probes a node in an excerpt, and in the whole text unless that shows it to be read.
     fn probe_field(&self, node: &Node<'a>, work: &mut usize) -> Result<(), Problem> {
-        if let Some(excerpt) = Probe::new(&self.stored, node, &|node| self.is_cut(node), self.rewrite) {
-            if !self.is_read_differently(&excerpt, node) && self.check_is_read(&excerpt, node).is_ok() {
-                return add_work(work, excerpt.bytes());
-            }
+        if let Some(excerpt) = Probe::new(&self.stored, node, &|node| self.is_cut(node), self.rewrite)
+            && !self.is_read_differently(&excerpt, node)
+            && self.check_is_read(&excerpt, node).is_ok()
+        {
+            return add_work(work, excerpt.bytes());
         }
 
         let whole = Probe::new(&self.stored, node, &|_| false, self.rewrite).ok_or(Problem::Dropped)?;
