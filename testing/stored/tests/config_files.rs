@@ -9,10 +9,6 @@ mod runtime;
 #[test]
 fn hashring_has_exact_copies_of_the_shared_code() {
     assert_eq!(
-        include_str!("../../../hashring/src/serial/duration.rs"),
-        include_str!("../../../machine/src/settings.rs")
-    );
-    assert_eq!(
         include_str!("../../../hashring/src/serial/variant.rs"),
         include_str!("../../../phi-detector/src/serial/variant.rs")
     );

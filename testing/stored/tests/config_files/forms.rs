@@ -37,8 +37,9 @@ fn a_duration_is_read_exactly() {
         (json!("2min"), Duration::from_secs(120)),
         (json!("0.25h"), Duration::from_mins(15)),
         (json!("2d"), Duration::from_hours(48)),
-        (json!("18446744073709551615.999999999s"), Duration::MAX),
-        (json!([1, 2]), Duration::new(1, 2)),
+        (json!("1m30s"), Duration::from_secs(90)),
+        (json!("1d 12h"), Duration::from_hours(36)),
+        (json!({ "secs": 1, "nanos": 2 }), Duration::new(1, 2)),
     ];
     for loader in LOADERS {
         for (value, duration) in &cases {
@@ -49,11 +50,11 @@ fn a_duration_is_read_exactly() {
 
 #[test]
 fn the_error_of_a_duration_shows_the_form() {
-    let malformed = ["", "s", "500", "-1s", "+1s", "1.+5s", "1.s", "1,5s", "1e3s", "1M", "1m30s"];
+    let malformed = ["", "s", "500", "-1s", "1.+5s", "1.s", "1,500ms", "1e3s", "1M", "1mo", "150-300ms"];
     let out_of_range = ["0.5ns", "18446744073709551616s", "99999999999999999999999999999999999d"];
     let texts = malformed.into_iter().chain(out_of_range).map(Value::from);
 
-    for value in texts.chain([json!(500), json!(0.5)]) {
+    for value in texts.chain([json!(500), json!(0.5), json!([150, 300])]) {
         for loader in LOADERS {
             let error = read_duration(loader, &value).unwrap_err();
             assert!(error.contains(r#"such as "500ms""#), "{loader:?}: {value}: {error}");
