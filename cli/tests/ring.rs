@@ -95,6 +95,22 @@ fn a_plan_lists_the_moves_in_waves() {
     assert_contains(&modulo, "of 10,000 keys move; the minimum for a perfect balance is 25.00 %");
 }
 
+#[test]
+fn a_plan_gives_two_new_nodes_mostly_different_slots() {
+    let lists = Files::new();
+    let before = lists.write("before.txt", "a\nb\nc\nd\ne\nf\n");
+    let after = lists.write("after.txt", "a\nb\nc\nd\ne\nf\nx\ny\n");
+    let plan = json(&["plan", &before, &after, "--by", "slots", "--slots", "200", "--copies", "2"]);
+
+    let slots_of = |node: &str| -> Vec<&Value> {
+        let steps = plan["waves"].as_array().unwrap().iter().flat_map(|wave| wave.as_array().unwrap());
+        steps.filter(|step| step["node"] == node).map(|step| &step["region"]).collect()
+    };
+    let [first, second] = ["x", "y"].map(slots_of);
+    let shared = first.iter().filter(|slot| second.contains(slot)).count();
+    assert!(shared < first.len() / 2, "they share {shared} of {} slots", first.len());
+}
+
 const SIX_NODES: &str = "a in=z0\nb in=z0\nc in=z1\nd in=z1\ne in=z2\nf in=z2\n";
 
 /// The share of the replicas of many keys that `ring place` puts on other nodes after a change of the list.
@@ -222,8 +238,9 @@ fn a_plan_fails_if_replicas_are_missing_afterwards() {
 
     let even_slots = ["--by", "slots", "--slots", "64", "--copies", "3", "--even", "0"];
     let uneven = output(&[&["ring", "plan", &before, &seven][..], &even_slots].concat());
-    assert_eq!(uneven.status.code(), Some(FAILURE));
-    assert_contains(&stderr(&uneven), "only --strict separates their replicas");
+    assert!(!uneven.status.success());
+    assert_eq!(stdout(&uneven), "");
+    assert_contains(&stderr(&uneven), "use --strict 0");
 
     let empty = lists.write("empty.txt", "");
     let no_nodes =

@@ -93,7 +93,7 @@ pub struct LowLoadFactor {
 /// extra step per full node. Memory is one number per node.
 ///
 /// ```
-/// use quorate_hashring::{Bounded, Elastic as _, Hashing, LoadFactor, ModN, Node};
+/// use quorate_hashring::{Bounded, Elastic as _, Hashing, ModN, Node, bounded::LoadFactor};
 ///
 /// let mut nodes = ModN::new(Hashing::default()); // or any other table
 /// for name in ["a", "b", "c", "d"] {

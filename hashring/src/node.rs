@@ -70,13 +70,6 @@ impl Node {
     }
 }
 
-/// Writes only the name.
-impl core::fmt::Display for Node {
-    fn fmt(&self, f: &mut core::fmt::Formatter<'_>) -> core::fmt::Result {
-        f.pad(&self.name)
-    }
-}
-
 /// The capacity of a node relative to others: a node of weight 2 gets twice the keys of one of weight 1. It
 /// is never 0. To give a node no keys, remove it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]

@@ -207,6 +207,7 @@ impl Nodes {
     }
 
     /// Rejects the last node if there are more than `max`.
+    #[cfg(feature = "tables")]
     pub(crate) fn check_count(&self, max: u32) -> Result<(), AddError> {
         match self.iter().next_back() {
             Some((_, last)) if self.len() > max as usize => {

@@ -6,6 +6,7 @@ use crate::{
     hash::KeyHash,
     node::{Node, Weight},
     nodes::{NodeIx, Nodes},
+    spread::{Rule, RuleError},
     walk::{Preferences, Walk},
 };
 
@@ -38,6 +39,17 @@ pub trait Place {
     /// The memory that lookups read besides the list of nodes, in bytes: tokens, tables and scores. Unused
     /// capacity does not count.
     fn table_bytes(&self) -> usize;
+
+    /// Checks that the table can place replicas by a rule. The default accepts every rule, which is right if each
+    /// preference list has all nodes.
+    ///
+    /// # Errors
+    ///
+    /// The preference lists may lack the nodes that the rule needs, as those of [`Slots`](crate::Slots) can.
+    fn check_rule(&self, rule: &Rule) -> Result<(), RuleError> {
+        let _ = rule;
+        Ok(())
+    }
 
     /// The node of a key. `None` exactly if there are no nodes.
     #[inline]
@@ -226,6 +238,10 @@ macro_rules! through {
 
             fn table_bytes(&self) -> usize {
                 (**self).table_bytes()
+            }
+
+            fn check_rule(&self, rule: &Rule) -> Result<(), RuleError> {
+                (**self).check_rule(rule)
             }
 
             fn owner(&self, key: &[u8]) -> Option<&Node> {

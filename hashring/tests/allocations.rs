@@ -133,7 +133,11 @@ fn lookups_do_not_allocate() {
         ("ring of one", Box::new(ring(160, 1))),
         (
             "Envoy's ring",
-            Box::new(Ring::like(RingDialect::Envoy { size_min: 1024 }).with_nodes(nodes(100)).expect("few")),
+            Box::new(
+                Ring::with_dialect(RingDialect::Envoy { size_min: 1024 })
+                    .with_nodes(nodes(100))
+                    .expect("few"),
+            ),
         ),
         ("rendezvous", Box::new(Hrw::new(hashing).with_nodes(nodes(100)).expect("few"))),
         ("weighted rendezvous", Box::new(Hrw::new(hashing).with_nodes(heavy.clone()).expect("few"))),
@@ -159,7 +163,7 @@ fn lookups_do_not_allocate() {
     }
 
     let ring = ring(160, 100);
-    let probed = reserved(|| _ = black_box(ring.locate_probed(KeyHash::mixed(7), 21)));
+    let probed = reserved(|| _ = black_box(ring.locate_multi_probe(KeyHash::mixed(7), 21)));
     assert_eq!(probed, 0);
     println!("{} tables reserve nothing for {} lookups", tables.len(), keys.len());
 }
@@ -263,8 +267,8 @@ fn a_list_of_nodes_builds_the_table_once() {
     }
 
     check(&Maglev::new(Hashing::default(), MaglevSize::new(6_007).expect("a prime")), Maglev::with_nodes);
-    check(&Ring::like(RingDialect::Libketama), Ring::with_nodes);
-    check(&Ring::like(RingDialect::Envoy { size_min: 1024 }), Ring::with_nodes);
+    check(&Ring::with_dialect(RingDialect::Libketama), Ring::with_nodes);
+    check(&Ring::with_dialect(RingDialect::Envoy { size_min: 1024 }), Ring::with_nodes);
     check(&Ring::default(), Ring::with_nodes);
 
     // Each single change would copy a ring with explicit tokens.

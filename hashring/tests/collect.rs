@@ -1,31 +1,25 @@
 //! Rings from iterators, and nodes from the types that programs have.
 #![allow(clippy::unwrap_used, reason = "a test fails loudly")]
 
-use std::{
-    borrow::{Borrow as _, Cow},
-    net::SocketAddr,
-    num::NonZeroU32,
-    sync::Arc,
-};
+use std::{net::SocketAddr, num::NonZeroU32, sync::Arc};
 
-use quorate_hashring::{AddReason, Hashing, Node, Place as _, Ring, RingDialect, Weight};
+use quorate_hashring::{Hashing, Node, Place as _, Ring, RingDialect, Weight};
 
 #[test]
 fn collecting_is_adding_one_by_one() {
     let names = ["c", "a", "c", "b", "a"];
-    let mut added = Ring::new(Hashing::default(), Ring::TOKENS);
+    let mut added = Ring::new(Hashing::default(), Ring::VIRTUAL_NODES);
     let duplicates = names.iter().filter(|name| added.add_node(**name).is_err()).count();
     assert_eq!(duplicates, 2);
-    let mut collected: Ring = names.iter().collect();
+    let collected: Ring = names.iter().collect();
     assert_eq!(collected, added);
-    assert_eq!(collected.take_rejected(), []);
 }
 
 #[test]
 fn extending_keeps_the_nodes_that_a_ring_has() {
     let mut given = Ring::default();
     given.add_at(Node::new("given"), vec![1, 2]).unwrap();
-    for mut ring in [given, Ring::like(RingDialect::Twemproxy)] {
+    for mut ring in [given, Ring::with_dialect(RingDialect::Twemproxy)] {
         ring.add_node(Node::new("heavy").weighing(Weight::new(3).unwrap()).within(["north"])).unwrap();
         let mut added = ring.clone();
         added.add_node("new").unwrap();
@@ -35,17 +29,9 @@ fn extending_keeps_the_nodes_that_a_ring_has() {
 }
 
 #[test]
-pub(crate) fn names_that_do_not_fit_are_returned() {
-    let mut ring = Ring::new(Hashing::default(), NonZeroU32::new(1 << 27).unwrap());
-    ring.add_at(Node::new("given"), vec![1]).unwrap();
-    let before = ring.clone();
-    ring.extend(["a", "given", "b", "a"]);
-    assert_eq!(ring, before);
-    assert!(format!("{ring:?}").contains("TooManyTokens"));
-    let rejected = ring.take_rejected();
-    assert_eq!(rejected.iter().map(|error| error.node.name()).collect::<Vec<_>>(), ["a", "b"]);
-    assert!(rejected.iter().all(|error| matches!(error.reason, AddReason::TooManyTokens { .. })));
-    assert_eq!(ring.take_rejected(), []);
+#[should_panic(expected = "TooManyTokens")]
+fn extending_a_ring_beyond_its_limit_panics() {
+    Ring::new(Hashing::default(), NonZeroU32::MAX).extend(["a"]);
 }
 
 #[test]
@@ -65,15 +51,4 @@ fn strings_and_addresses_are_nodes() {
         ring.add_node(name).unwrap(); // a `&&str`
     }
     assert!(ring.nodes().find("b").is_some());
-}
-
-/// These calls rely on type inference for `&_`, and must keep compiling.
-#[test]
-fn conversions_do_not_disturb_inference() {
-    let mut ring = Ring::default();
-    ring.add_node(String::from("a").as_ref()).unwrap();
-    ring.add_node(String::from("b").borrow()).unwrap();
-    ring.add_node(Cow::from("c").as_ref()).unwrap();
-    ring.add_node(Node::from(String::from("d").as_ref())).unwrap();
-    assert_eq!(ring.nodes().len(), 4);
 }

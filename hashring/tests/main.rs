@@ -8,7 +8,6 @@ mod keyed;
 mod maglev_fill;
 mod map;
 mod options;
-mod parse;
 mod partitions;
 mod rendezvous_score;
 mod replicas;

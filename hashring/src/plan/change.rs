@@ -6,7 +6,7 @@ use super::regions::Region;
 
 /// A region whose replicas are on other nodes than before, or on the same nodes in another order.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize), serde(deny_unknown_fields))]
+#[cfg_attr(feature = "serde", derive(serde::Serialize))]
 pub struct Change<R> {
     pub(super) region: R,
     pub(super) old: Vec<Arc<str>>,
@@ -16,7 +16,7 @@ pub struct Change<R> {
 /// The move of one replica of a region from one node to another. If the replication factor changes, a replica
 /// is only created or only dropped.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize), serde(deny_unknown_fields))]
 pub struct Move<R> {
     /// The region.
     pub region: R,
@@ -30,17 +30,6 @@ pub struct Move<R> {
 }
 
 impl<R: Region> Change<R> {
-    /// Whether the change is possible: old and new differ, and no node occurs twice.
-    #[cfg(feature = "serde")]
-    pub(super) fn is_valid(&self) -> bool {
-        let is_once = |names: &[Arc<str>]| {
-            let mut sorted: Vec<_> = names.iter().collect();
-            sorted.sort_unstable();
-            sorted.windows(2).all(|two| two.first() != two.last())
-        };
-        self.old != self.new && is_once(&self.old) && is_once(&self.new)
-    }
-
     /// Whether the region had a replica and gets none.
     pub(crate) fn drops_last_replica(&self) -> bool {
         self.new.is_empty() && !self.old.is_empty()

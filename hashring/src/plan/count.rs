@@ -1,6 +1,10 @@
 //! Counts the keys that move between tables without regions.
 
-use super::{build::minimum, fraction::Fraction};
+use super::{
+    build::minimum,
+    fraction::Fraction,
+    regions::{Incomparable, check_same_hashing},
+};
 use crate::{hash::KeyHash, node::Node, place::Place};
 
 /// How many keys were remapped between two tables.
@@ -25,8 +29,7 @@ impl Moved {
     }
 }
 
-/// Looks up hashes in two tables and counts those whose nodes have different names. Both tables must have the
-/// same hash function and hash key. Otherwise most keys move, and the result does not show it.
+/// Looks up hashes in two tables and counts those whose nodes have different names.
 ///
 /// For [`Maglev`](crate::Maglev) tables of `m` slots, pass [`KeyHash::first_scaled`] of each slot to get
 /// exact numbers. For Envoy's tables, pass the hashes from 0 to `m - 1`.
@@ -40,13 +43,23 @@ impl Moved {
 /// }
 /// let mut new = old.clone();
 /// new.add(Node::new("e"))?;
-/// let moved = moved_keys(&old, &new, (0..10_000).map(KeyHash::mixed));
+/// let moved = moved_keys(&old, &new, (0..10_000).map(KeyHash::mixed))?;
 /// assert_eq!(moved.minimum.to_string(), "1/5");
 /// assert!((0.79..0.81).contains(&moved.part().as_f64())); // four fifths, most of them unnecessarily
 /// assert!(moved.needless > 5_000);
-/// # Ok::<(), quorate_hashring::AddError>(())
+/// # Ok::<(), Box<dyn std::error::Error>>(())
 /// ```
-pub fn moved_keys(old: &dyn Place, new: &dyn Place, hashes: impl IntoIterator<Item = KeyHash>) -> Moved {
+///
+/// # Errors
+///
+/// The tables have different hash functions or hash keys, so a key has a different hash in each.
+pub fn moved_keys(
+    old: &dyn Place,
+    new: &dyn Place,
+    hashes: impl IntoIterator<Item = KeyHash>,
+) -> Result<Moved, Incomparable> {
+    check_same_hashing(old, new)?;
+
     let old_total = u128::from(old.nodes().weight());
     let new_total = u128::from(new.nodes().weight());
     // Cross-multiplies to compare the shares `w' / W'` and `w / W`.
@@ -73,7 +86,7 @@ pub fn moved_keys(old: &dyn Place, new: &dyn Place, hashes: impl IntoIterator<It
             moved.needless += 1;
         }
     }
-    moved
+    Ok(moved)
 }
 
 /// The weight of the node with this name; 0 if there is none.

@@ -21,7 +21,7 @@ use crate::{
 /// collisions. For range maps, see [`Plan::between_keyed_ranges`](super::Plan::between_keyed_ranges).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-pub struct Fingerprint(u64);
+pub struct Fingerprint(#[cfg_attr(feature = "serde", serde(with = "crate::serial::number"))] u64);
 
 /// The maximum number of replicas that are considered.
 pub(super) const COPIES_MAX: usize = u16::MAX as usize;

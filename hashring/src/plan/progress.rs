@@ -1,6 +1,12 @@
 //! The progress of a plan.
 
-use alloc::{collections::BTreeMap, sync::Arc, vec, vec::Vec};
+use alloc::{
+    borrow::Cow,
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    vec,
+    vec::Vec,
+};
 
 use super::{
     Plan,
@@ -11,17 +17,30 @@ use super::{
 };
 
 /// The stage of each move of a plan. This is plain data: store it whenever a step starts or ends, and another
-/// process can resume the plan. **Call [`Progress::restart`] after loading it**, or the interrupted steps count
-/// as running forever. The guide has [an example](crate::guide#resume-a-plan-after-a-crash).
+/// process can resume the plan. The guide has [an example](crate::guide#resume-a-plan-after-a-crash).
+///
+/// In deserialized progress, the steps that were running count as interrupted. A schedule offers them again, unless
+/// you report their end first.
 ///
 /// Delete it when the plan is done: if the same change is made again later, its plan has the same fingerprint.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Eq)]
 pub struct Progress {
     pub(super) plan: Fingerprint,
     /// One per move.
     pub(super) stages: Vec<Stage>,
     /// Number of failed steps per move.
     pub(super) failures: BTreeMap<u32, u32>,
+    /// The moves whose step was running when this was deserialized, and has neither ended nor started again. They keep
+    /// their stages, so that a copy from a snapshot stays equal to its original if both get the same reports.
+    pub(super) interrupted: BTreeSet<u32>,
+}
+
+/// Compares what is serialized.
+impl PartialEq for Progress {
+    fn eq(&self, other: &Self) -> bool {
+        let Self { plan, stages, failures, interrupted: _ } = self;
+        *plan == other.plan && *stages == other.stages && *failures == other.failures
+    }
 }
 
 /// The stage of a move.
@@ -34,7 +53,7 @@ pub enum Stage {
     Adding,
     /// The new replica exists, and so does the old one.
     Added,
-    /// Dropping the old replica was started, but failed or was interrupted. The replica no longer counts as
+    /// Dropping the old replica was started, but failed. The replica no longer counts as
     /// complete.
     Fading,
     /// The old replica is being dropped.
@@ -109,6 +128,7 @@ impl Progress {
             plan: plan.fingerprint(),
             stages: vec![Stage::Waiting; plan.move_count() as usize],
             failures: BTreeMap::new(),
+            interrupted: BTreeSet::new(),
         }
     }
 
@@ -157,6 +177,11 @@ impl Progress {
             Action::Add => Stage::Adding,
             Action::Drop => Stage::Dropping,
         };
+        if self.stage(step.number) == Some(next) && self.interrupted.contains(&step.number) {
+            self.interrupted.remove(&step.number);
+            return Ok(());
+        }
+
         let may = |stage| match step.action {
             Action::Add => stage == Stage::Waiting,
             Action::Drop => {
@@ -197,16 +222,15 @@ impl Progress {
         Ok(())
     }
 
-    /// Call this when the process that executed the plan has restarted. Steps that were in progress will be
-    /// offered again.
-    pub fn restart(&mut self) {
-        for stage in &mut self.stages {
-            *stage = match stage {
-                Stage::Adding => Stage::Waiting,
-                Stage::Dropping => Stage::Fading,
-                Stage::Waiting | Stage::Added | Stage::Fading | Stage::Done => *stage,
-            };
+    /// The stages from which a schedule continues: each interrupted step has to start again.
+    pub(super) fn stages_to_resume(&self) -> Cow<'_, [Stage]> {
+        let mut stages = Cow::from(&self.stages);
+        for &number in &self.interrupted {
+            if let Some(stage) = stages.to_mut().get_mut(number as usize) {
+                *stage = if *stage == Stage::Adding { Stage::Waiting } else { Stage::Fading };
+            }
         }
+        stages
     }
 
     fn advance(&mut self, number: u32, may: impl Fn(Stage) -> bool, next: Stage) -> Result<(), StepError> {
@@ -217,11 +241,13 @@ impl Progress {
         }
 
         *stage = next;
+        self.interrupted.remove(&number);
         Ok(())
     }
 
     pub(super) fn check<R: Region>(&self, plan: &Plan<R>) -> Result<(), OtherPlan> {
-        if self.plan == plan.fingerprint && self.stages.len() == plan.move_count() as usize {
+        let is_same_plan = self.plan == plan.fingerprint || Some(self.plan) == plan.unkeyed;
+        if is_same_plan && self.stages.len() == plan.move_count() as usize {
             return Ok(());
         }
         Err(self.mismatch(plan))

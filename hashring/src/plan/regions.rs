@@ -70,12 +70,14 @@ pub(super) fn check_same_hashing(old: &dyn Place, new: &dyn Place) -> Result<(),
 
 /// The hashes between two tokens.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize), serde(deny_unknown_fields))]
 pub struct HashSpan {
     /// The last hash before the span.
+    #[cfg_attr(feature = "serde", serde(with = "crate::serial::number"))]
     pub after: u64,
     /// The last hash of the span. If it is below [`HashSpan::after`], the span wraps around through 0. If
     /// both are equal, it contains all hashes.
+    #[cfg_attr(feature = "serde", serde(with = "crate::serial::number"))]
     pub to: u64,
 }
 
@@ -182,9 +184,17 @@ impl Regions for Slots {
     }
 }
 
-/// A range of keys from `start` up to but excluding `end`.
+/// A range of keys from `start` up to but excluding `end`. It works like a standard range:
+///
+/// ```
+/// use std::{collections::BTreeSet, ops::RangeBounds};
+///
+/// let span = quorate_hashring::plan::KeySpan { start: Some(2), end: Some(4) };
+/// assert!(BTreeSet::from([1, 2, 3, 4]).range(&span).eq(&[2, 3]));
+/// assert!(!span.contains(&4));
+/// ```
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize), serde(deny_unknown_fields))]
 pub struct KeySpan<K> {
     /// The first key; `None` if the range has no lower bound.
     pub start: Option<K>,
@@ -192,22 +202,23 @@ pub struct KeySpan<K> {
     pub end: Option<K>,
 }
 
-impl<K> KeySpan<K> {
-    /// The span as a standard range, to scan an ordered map or to test a key.
-    ///
-    /// ```
-    /// use std::{collections::BTreeSet, ops::RangeBounds};
-    ///
-    /// let span = quorate_hashring::plan::KeySpan { start: Some(2), end: Some(4) };
-    /// assert!(BTreeSet::from([1, 2, 3, 4]).range(span.as_range()).eq(&[2, 3]));
-    /// assert!(!span.as_range().contains(&4));
-    /// ```
-    // `KeySpan` cannot implement the trait itself, because users may have done so for their own key types.
-    #[doc(alias("bounds", "contains"))]
-    pub fn as_range(&self) -> impl RangeBounds<K> {
-        let start = self.start.as_ref().map_or(Bound::Unbounded, Bound::Included);
-        let end = self.end.as_ref().map_or(Bound::Unbounded, Bound::Excluded);
-        (start, end)
+impl<K> RangeBounds<K> for KeySpan<K> {
+    fn start_bound(&self) -> Bound<&K> {
+        self.start.as_ref().map_or(Bound::Unbounded, Bound::Included)
+    }
+
+    fn end_bound(&self) -> Bound<&K> {
+        self.end.as_ref().map_or(Bound::Unbounded, Bound::Excluded)
+    }
+}
+
+impl<K> RangeBounds<K> for &KeySpan<K> {
+    fn start_bound(&self) -> Bound<&K> {
+        (**self).start_bound()
+    }
+
+    fn end_bound(&self) -> Bound<&K> {
+        (**self).end_bound()
     }
 }
 

@@ -1,6 +1,6 @@
 //! Restores and checks plans and progress.
 
-use alloc::vec::Vec;
+use alloc::{collections::BTreeSet, sync::Arc, vec::Vec};
 
 use super::{Change, Fingerprint, Fraction, MoveNumbers, Plan, Progress, Region, Stage};
 
@@ -26,15 +26,23 @@ impl<R: Region> Plan<R> {
         let Parts { old, new, all, unavoidable, minimum } = parts;
         let moves = MoveNumbers::of(&changes)?;
         let fingerprint = Fingerprint::of_plan(old, new, &changes);
-        let plan = Self { old, new, all, unavoidable, minimum, changes, moves, fingerprint };
+        let plan = Self { old, new, all, unavoidable, minimum, changes, moves, fingerprint, unkeyed: None };
 
         let made = plan.created();
-        let is_valid = plan.changes.iter().all(Change::is_valid)
-            && R::are_in_order(&plan.changes.iter().map(Change::region).collect::<Vec<_>>())
+        let is_valid = R::are_in_order(&plan.changes.iter().map(Change::region).collect::<Vec<_>>())
             && plan.all >= made
             && made >= plan.unavoidable
             && plan.minimum <= Fraction::new(1, 1);
         is_valid.then_some(plan)
+    }
+}
+
+impl<R> Change<R> {
+    /// Restores a change; `None` if both lists are equal, or if one has a node twice.
+    pub(crate) fn restored(region: R, old: Vec<Arc<str>>, new: Vec<Arc<str>>) -> Option<Self> {
+        let is_distinct = |names: &[Arc<str>]| BTreeSet::from_iter(names).len() == names.len();
+        let is_valid = old != new && is_distinct(&old) && is_distinct(&new);
+        is_valid.then_some(Self { region, old, new })
     }
 }
 
@@ -43,13 +51,20 @@ impl Progress {
         &self.stages
     }
 
-    /// Restores progress; `None` if the parts do not fit together.
+    /// Restores progress, and marks its running steps as interrupted; `None` if the parts do not fit together.
     pub(crate) fn restored(plan: Fingerprint, stages: Vec<Stage>, failures: Vec<(u32, u32)>) -> Option<Self> {
         let is_rising = failures.is_sorted_by(|(a, _), (b, _)| a < b);
         let is_valid = failures.iter().all(|&(number, times)| (number as usize) < stages.len() && times > 0);
         if !is_rising || !is_valid {
             return None;
         }
-        Some(Self { plan, stages, failures: failures.into_iter().collect() })
+
+        let mut interrupted = BTreeSet::new();
+        for (number, stage) in (0..).zip(&stages) {
+            if matches!(stage, Stage::Adding | Stage::Dropping) {
+                interrupted.insert(number);
+            }
+        }
+        Some(Self { plan, stages, failures: failures.into_iter().collect(), interrupted })
     }
 }

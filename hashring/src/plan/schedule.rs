@@ -16,11 +16,7 @@ use super::{
 /// Throttling limits for concurrent steps. Only the creation of replicas counts; dropping a replica is free.
 #[doc(alias = "Throttle")]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[cfg_attr(
-    feature = "serde",
-    derive(serde::Serialize, serde::Deserialize),
-    serde(default, deny_unknown_fields)
-)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize))]
 pub struct MoveLimits {
     /// The maximum number of replicas that are read from one node. Default: 1.
     pub per_source: u32,
@@ -39,10 +35,34 @@ impl Default for MoveLimits {
     }
 }
 
+impl MoveLimits {
+    pub(crate) const fn check(&self) -> Result<(), MoveLimitsError> {
+        if self.per_source == 0 || self.per_target == 0 || self.in_all == 0 || self.size_in_all == 0 {
+            return Err(MoveLimitsError);
+        }
+        Ok(())
+    }
+}
+
 /// A limit is 0, so nothing would ever move.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("a move limit must not be 0")]
 pub struct MoveLimitsError;
+
+/// Why [`Schedule::without_sources`] cannot schedule a plan.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
+pub enum ScheduleError {
+    /// A limit is 0.
+    #[error(transparent)]
+    Limits(#[from] MoveLimitsError),
+    /// No change of the plan has a node of this name, before or after.
+    #[error("the dead node {name:?} takes no part in the plan; correct its name, or leave it out")]
+    UnknownNode {
+        /// The name.
+        name: Arc<str>,
+    },
+}
 
 /// What a step does with a replica.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -148,7 +168,8 @@ impl<'a, R: Region> Schedule<'a, R> {
         limits: MoveLimits,
         size: impl Fn(&R) -> u64,
     ) -> Result<Self, MoveLimitsError> {
-        Self::without_sources(plan, limits, size, &[])
+        limits.check()?;
+        Ok(Self::build(plan, limits, size, &[]))
     }
 
     /// Like [`Schedule::new`], but reads from other replicas instead of the `dead` nodes. A region that has
@@ -163,23 +184,29 @@ impl<'a, R: Region> Schedule<'a, R> {
     /// To [finish the plan](crate::guide#if-the-dead-node-is-in-the-new-table), restore the node, and continue
     /// with a schedule that does not name it.
     ///
-    /// **A name that the plan does not have is ignored**, because a dead node need not take part in it. So a
-    /// misspelled name protects nothing.
-    ///
     /// # Errors
     ///
-    /// A limit is 0.
+    /// A limit is 0, or no [change](Plan::changes) has one of the `dead` nodes. That is probably a misspelled name,
+    /// which would protect nothing.
     pub fn without_sources(
         plan: &'a Plan<R>,
         limits: MoveLimits,
         size: impl Fn(&R) -> u64,
-        dead: &[&str],
-    ) -> Result<Self, MoveLimitsError> {
-        let MoveLimits { per_source, per_target, in_all, size_in_all } = limits;
-        if per_source == 0 || per_target == 0 || in_all == 0 || size_in_all == 0 {
-            return Err(MoveLimitsError);
-        }
+        dead: &[impl AsRef<str>],
+    ) -> Result<Self, ScheduleError> {
+        limits.check()?;
 
+        let dead: Vec<&str> = dead.iter().map(AsRef::as_ref).collect();
+        for &name in &dead {
+            let mut known = plan.changes().iter().flat_map(|change| change.old().iter().chain(change.new()));
+            if !known.any(|known| **known == *name) {
+                return Err(ScheduleError::UnknownNode { name: name.into() });
+            }
+        }
+        Ok(Self::build(plan, limits, size, &dead))
+    }
+
+    fn build(plan: &'a Plan<R>, limits: MoveLimits, size: impl Fn(&R) -> u64, dead: &[&str]) -> Self {
         let mut schedule = Self { plan, limits, tasks: vec![], order: vec![], names: vec![] };
         let mut numbers: BTreeMap<Arc<str>, u32> = BTreeMap::new();
         // Numbers the nodes in the order in which they first appear.
@@ -213,7 +240,7 @@ impl<'a, R: Region> Schedule<'a, R> {
         }
 
         schedule.prioritize();
-        Ok(schedule)
+        schedule
     }
 
     /// Sorts the moves: first those of the busiest nodes, which are the bottleneck, then the largest.
@@ -253,16 +280,17 @@ impl<'a, R: Region> Schedule<'a, R> {
             return Err(progress.mismatch(self.plan));
         }
 
+        let stages = progress.stages_to_resume();
         let failures = &progress.failures;
         if failures.is_empty() {
-            return Ok(self.choose(&progress.stages, &self.order));
+            return Ok(self.choose(&stages, &self.order));
         }
 
         let (mut failed, mut order): (Vec<u32>, Vec<u32>) =
             self.order.iter().partition(|number| failures.contains_key(number));
         failed.sort_by_cached_key(|number| failures.get(number));
         order.append(&mut failed);
-        Ok(self.choose(&progress.stages, &order))
+        Ok(self.choose(&stages, &order))
     }
 
     /// Whether these stages are possible: the moves of each region are made one after the other.

@@ -31,7 +31,7 @@ use crate::{
 /// assert_eq!(key, "home");
 /// assert!((times.at_least..=times.at_most).contains(&334));
 /// assert!(times.at_most - times.at_least <= 100);
-/// # Ok::<(), quorate_hashring::HotKeysError>(())
+/// # Ok::<(), quorate_hashring::range::HotKeysError>(())
 /// ```
 #[doc(alias("HeavyHitters", "TopK", "SpaceSaving"))]
 #[derive(Clone, Debug, PartialEq, Eq)]

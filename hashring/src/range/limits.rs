@@ -7,13 +7,10 @@ use core::time::Duration;
 /// The caller defines the cost of a request, so the unit may be requests, bytes or microseconds of CPU time.
 /// The defaults count requests.
 ///
-/// With the feature `serde`, a configuration file may give a duration as text, such as `"500ms"` or `"5m"`.
+/// With the feature `serde`, a configuration file may give a duration as text, such as `"500ms"` or `"1m30s"`.
+/// If it omits `merge_rate`, that is a quarter of `split_rate`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[cfg_attr(
-    feature = "serde",
-    derive(serde::Serialize, serde::Deserialize),
-    serde(default, deny_unknown_fields)
-)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize))]
 pub struct LoadLimits {
     /// Split a range with at least this load per second. Default: 2,500, as in CockroachDB.
     pub split_rate: u64,
@@ -21,14 +18,11 @@ pub struct LoadLimits {
     /// `split_rate`, so that ranges do not flap between splitting and merging.
     pub merge_rate: u64,
     /// The window over which a rate is measured. Default: 1 second.
-    #[cfg_attr(feature = "serde", serde(deserialize_with = "crate::serial::duration"))]
     pub window: Duration,
     /// How long the rate must stay high before a split. Keys are sampled during this time. Default: 10
     /// seconds, as in CockroachDB and TiKV.
-    #[cfg_attr(feature = "serde", serde(deserialize_with = "crate::serial::duration"))]
     pub sustained: Duration,
     /// How long the rate must stay low before a merge. Default: 5 minutes.
-    #[cfg_attr(feature = "serde", serde(deserialize_with = "crate::serial::duration"))]
     pub calm: Duration,
     /// The number of candidate keys for a split, 1 to [`LoadLimits::SAMPLES_MAX`]. Each request to a hot
     /// range takes as many comparisons. Default: 20.
@@ -93,7 +87,7 @@ impl LoadLimits {
     /// The maximum number of candidates.
     pub const SAMPLES_MAX: usize = 1_024;
 
-    pub(super) const fn check(&self) -> Result<(), LoadLimitsError> {
+    pub(crate) const fn check(&self) -> Result<(), LoadLimitsError> {
         if self.split_rate == 0 {
             return Err(LoadLimitsError::SplitAlways);
         }

@@ -67,7 +67,7 @@ pub enum Decision<K> {
 ///
 /// ```
 /// use core::time::Duration;
-/// use quorate_hashring::{Decision, LoadLimits, LoadSplit, Touched};
+/// use quorate_hashring::{LoadSplit, range::{Decision, LoadLimits, Touched}};
 ///
 /// let mut load = LoadSplit::new(LoadLimits::default(), 42)?;
 /// let mut now = Duration::ZERO;
@@ -78,7 +78,7 @@ pub enum Decision<K> {
 /// }
 /// let Decision::Split(at) = load.decide(now) else { panic!("it is too hot") };
 /// assert!((380..620).contains(&at));
-/// # Ok::<(), quorate_hashring::LoadLimitsError>(())
+/// # Ok::<(), quorate_hashring::range::LoadLimitsError>(())
 /// ```
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LoadSplit<K> {

@@ -4,6 +4,7 @@ use alloc::{string::String, vec::Vec};
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error, ser::SerializeStruct};
 
+use super::number::Exact;
 use crate::hash::Hashing;
 
 impl Serialize for Hashing {
@@ -11,9 +12,11 @@ impl Serialize for Hashing {
         let mut parts = serializer.serialize_struct("Hashing", 2)?;
         parts.serialize_field("id", self.id())?;
         match self {
-            Self::Sip13 { key } | Self::Sip24 { key } => parts.serialize_field("key", &key[..])?,
+            Self::Sip13 { key } | Self::Sip24 { key } => parts.serialize_field("key", &key.map(Exact)[..])?,
             #[cfg(feature = "compat")]
-            Self::Xxh64 { seed } | Self::Murmur2 { seed } => parts.serialize_field("key", &[*seed][..])?,
+            Self::Xxh64 { seed } | Self::Murmur2 { seed } => {
+                parts.serialize_field("key", &[Exact(*seed)][..])?;
+            }
             #[cfg(feature = "compat")]
             Self::Md5 | Self::OneAtATime | Self::Fnv1a64 | Self::RedisSlot => {
                 parts.serialize_field::<[u64]>("key", &[])?;
@@ -32,13 +35,13 @@ impl<'de> Deserialize<'de> for Hashing {
         struct Parts {
             id: String,
             #[serde(default)]
-            key: Vec<u64>,
+            key: Vec<Exact>,
         }
 
         let Parts { id, key } = Parts::deserialize(deserializer)?;
         match (id.as_str(), key.as_slice()) {
-            ("sip13/1", &[k0, k1]) => Ok(Self::Sip13 { key: [k0, k1] }),
-            ("sip24/1", &[k0, k1]) => Ok(Self::Sip24 { key: [k0, k1] }),
+            ("sip13/1", &[Exact(k0), Exact(k1)]) => Ok(Self::Sip13 { key: [k0, k1] }),
+            ("sip24/1", &[Exact(k0), Exact(k1)]) => Ok(Self::Sip24 { key: [k0, k1] }),
             #[cfg(feature = "compat")]
             ("md5-ketama/1", []) => Ok(Self::Md5),
             #[cfg(feature = "compat")]
@@ -46,9 +49,9 @@ impl<'de> Deserialize<'de> for Hashing {
             #[cfg(feature = "compat")]
             ("fnv1a64-32/1", []) => Ok(Self::Fnv1a64),
             #[cfg(feature = "compat")]
-            ("xxh64/1", &[seed]) => Ok(Self::Xxh64 { seed }),
+            ("xxh64/1", &[Exact(seed)]) => Ok(Self::Xxh64 { seed }),
             #[cfg(feature = "compat")]
-            ("murmur2-64a/1", &[seed]) => Ok(Self::Murmur2 { seed }),
+            ("murmur2-64a/1", &[Exact(seed)]) => Ok(Self::Murmur2 { seed }),
             #[cfg(feature = "compat")]
             ("redis-slot/1", []) => Ok(Self::RedisSlot),
             (id, key) => Err(D::Error::custom(format_args!(

@@ -44,15 +44,16 @@ struct NodeRef<'a> {
 
 /// A node for reading, with all its fields.
 #[derive(Deserialize)]
-#[serde(rename = "Node")]
-pub(super) struct Complete {
+#[serde(rename = "Node", deny_unknown_fields)]
+struct Complete {
     name: Arc<str>,
     weight: Weight,
+    #[serde(deserialize_with = "super::settings::list")]
     path: Vec<Arc<str>>,
 }
 
 impl Complete {
-    pub(super) fn into_node(self) -> Node {
+    fn into_node(self) -> Node {
         Node::new(self.name).weighing(self.weight).within(self.path)
     }
 }

@@ -2,6 +2,7 @@
 
 use alloc::{
     string::{String, ToString as _},
+    sync::Arc,
     vec::Vec,
 };
 
@@ -27,36 +28,27 @@ struct Stored<C> {
     changes: C,
 }
 
-/// A plan in a human-readable format. It has `all` and `unavoidable`, or `sums` with both as strings if one
-/// exceeds 64 bits.
+/// A plan in a human-readable format. `sums` has `all` and `unavoidable` as strings. Older data may have the two
+/// numbers instead.
 #[derive(Serialize, Deserialize)]
 #[serde(rename = "Plan", deny_unknown_fields)]
 struct Readable<C> {
     version: Version<Plan<()>>,
     old: Fingerprint,
     new: Fingerprint,
-    #[serde(default, skip_serializing_if = "Option::is_none", with = "sum")]
+    #[serde(default, skip_serializing, deserialize_with = "sum")]
     all: Option<u128>,
-    #[serde(default, skip_serializing_if = "Option::is_none", with = "sum")]
+    #[serde(default, skip_serializing, deserialize_with = "sum")]
     unavoidable: Option<u128>,
     minimum: Fraction,
     changes: C,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(default)]
     sums: Option<[String; 2]>,
 }
 
 /// A plain number, also in formats that mark options.
-mod sum {
-    use serde::{Deserializer, Serializer};
-
-    #[expect(clippy::ref_option, reason = "serde passes fields by reference")]
-    pub(super) fn serialize<S: Serializer>(sum: &Option<u128>, serializer: S) -> Result<S::Ok, S::Error> {
-        serializer.serialize_u128(sum.unwrap_or(0))
-    }
-
-    pub(super) fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<u128>, D::Error> {
-        crate::serial::wide::number(deserializer).map(Some)
-    }
+fn sum<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<u128>, D::Error> {
+    super::wide::number(deserializer).map(Some)
 }
 
 impl<R: Region + Serialize> Serialize for Plan<R> {
@@ -68,15 +60,9 @@ impl<R: Region + Serialize> Serialize for Plan<R> {
             return Stored { version, old, new, all, unavoidable, minimum, changes }.serialize(serializer);
         }
 
-        let mut plan =
-            Readable { version, old, new, all: None, unavoidable: None, minimum, changes, sums: None };
-        if all.max(unavoidable) > u64::MAX.into() {
-            plan.sums = Some([all.to_string(), unavoidable.to_string()]);
-        } else {
-            plan.all = Some(all);
-            plan.unavoidable = Some(unavoidable);
-        }
-        plan.serialize(serializer)
+        let sums = Some([all.to_string(), unavoidable.to_string()]);
+        Readable { version, old, new, all: None, unavoidable: None, minimum, changes, sums }
+            .serialize(serializer)
     }
 }
 
@@ -110,6 +96,22 @@ impl<C> Readable<C> {
             _ => return None,
         };
         Some(Stored { version, old, new, all, unavoidable, minimum, changes })
+    }
+}
+
+#[derive(Deserialize)]
+#[serde(rename = "Change", deny_unknown_fields)]
+struct StoredChange<R> {
+    region: R,
+    old: Vec<Arc<str>>,
+    new: Vec<Arc<str>>,
+}
+
+impl<'de, R: Deserialize<'de>> Deserialize<'de> for Change<R> {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        let StoredChange { region, old, new } = StoredChange::deserialize(deserializer)?;
+        Self::restored(region, old, new)
+            .ok_or_else(|| D::Error::custom("a change needs two different lists, each with distinct nodes"))
     }
 }
 

@@ -1,7 +1,7 @@
 //! Numbers of 128 bits in human-readable formats.
 //!
-//! `serde_json::Value` holds at most 64 bits, and so does the buffer through which serde reads tagged and
-//! untagged enums. So larger numbers are written as strings. Older data has them as numbers, which are still
+//! JavaScript holds at most 53 bits, and `serde_json::Value` 64, like the buffer through which serde reads tagged and
+//! untagged enums. So these numbers are written as strings. Older data has them as numbers, which are still
 //! accepted.
 
 use core::{any::type_name, fmt};
@@ -30,14 +30,13 @@ pub(super) fn number<'de, D: Deserializer<'de>>(deserializer: D) -> Result<u128,
 #[serde(transparent)]
 struct Number(#[serde(deserialize_with = "number")] u128);
 
-/// `[part, whole]`. In human-readable formats `"part/whole"` if one of them exceeds 64 bits.
+/// `"part/whole"` in human-readable formats, and `[part, whole]` in the others.
 impl Serialize for Fraction {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let both = [self.part(), self.whole()];
-        if serializer.is_human_readable() && both.iter().any(|number| *number > u64::MAX.into()) {
+        if serializer.is_human_readable() {
             serializer.collect_str(self)
         } else {
-            both.serialize(serializer)
+            [self.part(), self.whole()].serialize(serializer)
         }
     }
 }

@@ -45,14 +45,11 @@ struct Content {
 
 impl Domains {
     pub(super) fn new(nodes: &Nodes, rule: &Rule, is_up: impl Fn(NodeIx) -> bool) -> Result<Self, RuleError> {
-        if rule.copies == 0 {
-            return Err(RuleError::NoCopies);
-        }
+        rule.check()?;
 
         let mut levels: Vec<Level> = vec![];
         let mut limits = vec![];
         for &(depth, limit) in &rule.limits {
-            rule.check_once(depth)?;
             levels.push(Level::within(levels.last(), nodes, depth)?);
             limits.push(limit);
         }

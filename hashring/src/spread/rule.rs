@@ -7,13 +7,11 @@ use alloc::{sync::Arc, vec::Vec};
 /// Levels are those of [`Node::within`](crate::Node::within), where 0 is the widest. A domain is identified
 /// by its whole path: two racks with the same name in different zones are different domains.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize), serde(deny_unknown_fields))]
+#[cfg_attr(feature = "serde", derive(serde::Serialize))]
 pub struct Rule {
     pub(crate) copies: u16,
     /// The widest level first.
-    #[cfg_attr(feature = "serde", serde(default, deserialize_with = "widest_first"))]
     pub(crate) limits: Vec<(usize, Limit)>,
-    #[cfg_attr(feature = "serde", serde(default))]
     pub(crate) positional: bool,
 }
 
@@ -73,21 +71,22 @@ impl Rule {
         self.copies
     }
 
-    /// Checks that the rule does not name this level twice.
-    pub(super) fn check_once(&self, level: usize) -> Result<(), RuleError> {
-        let mentions = self.limits.iter().filter(|(other, _)| *other == level).count();
-        if mentions > 1 { Err(RuleError::LevelTwice { level }) } else { Ok(()) }
+    /// Checks what does not depend on the nodes.
+    pub(crate) fn check(&self) -> Result<(), RuleError> {
+        if self.copies == 0 {
+            return Err(RuleError::NoCopies);
+        }
+
+        for (&(level, _), &(next, _)) in self.limits.iter().zip(self.limits.iter().skip(1)) {
+            if level == next {
+                return Err(RuleError::LevelTwice { level });
+            }
+        }
+        Ok(())
     }
 }
 
-#[cfg(feature = "serde")]
-fn widest_first<'de, D: serde::Deserializer<'de>>(deserializer: D) -> Result<Vec<(usize, Limit)>, D::Error> {
-    let mut limits = <Vec<(usize, Limit)> as serde::Deserialize>::deserialize(deserializer)?;
-    limits.sort_by_key(|(level, _)| *level);
-    Ok(limits)
-}
-
-/// The rule cannot be applied to these nodes.
+/// The rule cannot be applied to this table.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum RuleError {
@@ -106,6 +105,22 @@ pub enum RuleError {
         /// The name of the node.
         node: Arc<str>,
         /// The level.
+        level: usize,
+    },
+    /// The rule asks for more replicas than a slot has.
+    #[error("the rule asks for {copies} replicas, but a slot has only {max}; raise `SlotSpec::copies`")]
+    TooManyCopies {
+        /// The replication factor of the rule.
+        copies: u16,
+        /// The replication factor of the table.
+        max: u32,
+    },
+    /// The replicas of a slot can share a failure domain at a level that the rule names.
+    #[error(
+        "the replicas of a slot can share a failure domain at level {level}; set `SlotSpec::apart` to that level"
+    )]
+    NotSeparated {
+        /// The widest level of the rule.
         level: usize,
     },
 }

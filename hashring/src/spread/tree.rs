@@ -92,6 +92,7 @@ impl DomainTree {
         hash: KeyHash,
         rule: &Rule,
     ) -> Result<Preset, RuleError> {
+        table.check_rule(rule)?;
         self.check(table.nodes(), rule)?;
 
         let levels = (0..rule.limits.len().max(1)).map(|position| self.level(rule, position));
@@ -100,12 +101,9 @@ impl DomainTree {
     }
 
     fn check(&self, nodes: &Nodes, rule: &Rule) -> Result<(), RuleError> {
-        if rule.copies == 0 {
-            return Err(RuleError::NoCopies);
-        }
+        rule.check()?;
 
         for &(level, _) in &rule.limits {
-            rule.check_once(level)?;
             if self.nodes_with_level.get(level) == Some(&nodes.len()) {
                 continue;
             }

@@ -4,11 +4,13 @@
 use core::fmt::Debug;
 
 use quorate_hashring::{
-    Anchor, Bounded, Hashing, HotKeys, Hrw, Jump, JumpBack, LoadFactor, LoadLimits, Maglev, MaglevSize, ModN,
-    Node, Nodes, Plan, RangeMap, Ring, RingDialect, Rule, SlotSpec, Slots, Spread,
+    Anchor, Bounded, Hashing, HotKeys, Hrw, Jump, JumpBack, Maglev, MaglevSize, ModN, Node, Nodes,
+    Place as _, Plan, RangeMap, Ring, RingDialect, Rule, SlotSpec, Slots, Spread,
+    bounded::LoadFactor,
     plan::{Fingerprint, Fraction, HashSpan, MoveLimits, Progress},
+    range::LoadLimits,
 };
-use quorate_sim::harness::formats::{Adjacent, round_trips, through_json};
+use quorate_sim::harness::formats::{Adjacent, Value, round_trips, through_json};
 
 const KEY: [u64; 2] = [987_654_321, u64::MAX - 123_456_789];
 const SECRET: Hashing = Hashing::keyed(KEY);
@@ -23,7 +25,7 @@ fn slots(count: u32) -> Slots {
 
 /// Its sums do not fit into 64 bits, nor exactly into a float.
 fn plan_of_rings() -> Plan<HashSpan> {
-    let mut old = Ring::new(Hashing::default(), Ring::TOKENS);
+    let mut old = Ring::new(Hashing::default(), Ring::VIRTUAL_NODES);
     old.add_at(Node::new("a"), vec![1]).unwrap();
     let mut new = old.clone();
     new.add_at(Node::new("b"), vec![(1 << 63) + 2]).unwrap();
@@ -35,9 +37,9 @@ fn tables_round_trip() {
     let mut anchor = Anchor::new(SECRET).with_nodes(nodes(3)).unwrap();
     anchor.remove_node("n1").unwrap();
     round_trips(anchor);
-    round_trips(Ring::new(SECRET, Ring::TOKENS).with_nodes(nodes(2)).unwrap());
-    round_trips(Ring::like(RingDialect::Envoy { size_min: 8 }).with_nodes(nodes(2)).unwrap());
-    round_trips(Ring::like(RingDialect::Twemproxy));
+    round_trips(Ring::new(SECRET, Ring::VIRTUAL_NODES).with_nodes(nodes(2)).unwrap());
+    round_trips(Ring::with_dialect(RingDialect::Envoy { size_min: 8 }).with_nodes(nodes(2)).unwrap());
+    round_trips(Ring::with_dialect(RingDialect::Twemproxy));
     round_trips(Hrw::new(SECRET).with_nodes(nodes(2)).unwrap());
     round_trips(ModN::new(SECRET).with_nodes(nodes(2)).unwrap());
     round_trips(Jump::new(SECRET).with_nodes(nodes(2)).unwrap());
@@ -49,7 +51,7 @@ fn tables_round_trip() {
     keys.record(&7_u64, 3);
     round_trips(keys);
     round_trips((Rule::copies(3).even(0), LoadFactor::percent(125).unwrap(), Fingerprint::new(u64::MAX)));
-    round_trips((LoadLimits::default(), MoveLimits::default()));
+    round_trips((LoadLimits::default(), MoveLimits::default(), SlotSpec::default()));
 }
 
 #[test]
@@ -65,7 +67,7 @@ fn plans_round_trip() {
     let old = slots(8);
     let mut new = slots(8);
     new.add(Node::new("new")).unwrap();
-    round_trips(Plan::between(&old, &new.rebalanced(), 1).unwrap());
+    round_trips(Plan::between(&old, &new.retargeted_evenly(new.nodes()).unwrap(), 1).unwrap());
 }
 
 /// An earlier release wrote this text and these bytes.
@@ -79,6 +81,51 @@ fn plans_with_numbers_of_128_bits_are_still_read() {
     assert_eq!(serde_json::from_str::<Plan<HashSpan>>(text).unwrap(), plan);
     let fraction = serde_json::from_str::<Fraction>("[18446744073709551617,36893488147419103232]");
     assert_eq!(fraction.unwrap(), Fraction::new((1 << 64) + 1, 1 << 65));
+}
+
+/// Rounds each number to a double, as `JSON.parse` does.
+#[expect(
+    clippy::cast_possible_truncation,
+    clippy::cast_sign_loss,
+    reason = "the numbers are unsigned integers"
+)]
+fn round_like_javascript(json: &mut serde_json::Value) {
+    use serde_json::Value::{Array, Bool, Null, Number, Object, String};
+    match json {
+        Number(number) => *number = (number.as_f64().unwrap() as u64).into(),
+        Array(items) => items.iter_mut().for_each(round_like_javascript),
+        Object(fields) => fields.values_mut().for_each(round_like_javascript),
+        Null | Bool(_) | String(_) => {}
+    }
+}
+
+#[test]
+fn tables_and_plans_pass_through_javascript_unchanged() {
+    fn check<T: Value>(value: &T) {
+        let mut json = serde_json::to_value(value).unwrap();
+        round_like_javascript(&mut json);
+        assert_eq!(&serde_json::from_value::<T>(json).unwrap(), value);
+    }
+
+    let mut ring = Ring::default().with_hashing(SECRET);
+    ring.add_at(Node::new("a"), vec![(1 << 53) - 1, (1 << 53) + 1, u64::MAX - 1]).unwrap();
+    check(&ring);
+    check(&slots(8));
+    check(&Hashing::Xxh64 { seed: KEY[1] });
+
+    let plan = plan_of_rings();
+    check(&plan);
+    check(&plan.moved());
+    check(&Progress::new(&plan));
+}
+
+/// An earlier release wrote this text.
+#[test]
+fn a_ring_with_large_numbers_is_still_read() {
+    let text = r#"{"version":"ring/1","hashing":{"id":"sip13/1","key":[987654321,18446744073586094826]},"tokens":{"per_weight":160},"nodes":[{"name":"a","weight":1,"path":[]}],"given":[[0,[18446744073709551614]]]}"#;
+    let mut ring = Ring::default().with_hashing(SECRET);
+    ring.add_at(Node::new("a"), vec![u64::MAX - 1]).unwrap();
+    assert_eq!(serde_json::from_str::<Ring>(text).unwrap(), ring);
 }
 
 #[test]
@@ -97,7 +144,7 @@ fn malformed_wide_numbers_are_rejected() {
 }
 
 fn tables() -> Vec<Box<dyn Debug>> {
-    let mut ring = Ring::new(SECRET, Ring::TOKENS).with_nodes(nodes(2)).unwrap();
+    let mut ring = Ring::new(SECRET, Ring::VIRTUAL_NODES).with_nodes(nodes(2)).unwrap();
     ring.add_at(Node::new("given"), (0..2_000).collect()).unwrap();
     let mut anchor = Anchor::new(SECRET).with_nodes(nodes(200)).unwrap();
     for number in 0..198 {

@@ -5,7 +5,7 @@ use std::{fmt, rc::Rc};
 use quickcheck::Gen;
 use quorate_hashring::{
     AddReason, Anchor, Elastic, Hashing, Hrw, Jump, JumpBack, KeyHash, Maglev, MaglevSize, ModN, Node,
-    NodeIx, Nodes, Place, PlaceExt as _, Walk, Weight, WeightReason,
+    NodeIx, Nodes, Place, PlaceExt as _, Weight, WeightReason, iter::Walk,
 };
 use quorate_machine::Rng;
 use quorate_sim::{

@@ -34,7 +34,7 @@ macro_rules! compare {
 fn inherent_methods_agree_with_the_trait_methods() {
     let hashing = Hashing::default();
     compare!(
-        Ring::new(hashing, Ring::TOKENS),
+        Ring::new(hashing, Ring::VIRTUAL_NODES),
         Hrw::new(hashing),
         Anchor::new(hashing),
         Maglev::new(hashing, MaglevSize::new(1_009).expect("a prime"))

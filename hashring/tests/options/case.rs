@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 
 use quorate_hashring::{
-    Bounded, Hashing, KeyHash, LoadFactor, Node, NodeIx, NodeMap, Nodes, Place, PlaceExt as _, Rule, Spread,
-    Weight,
+    Bounded, Hashing, KeyHash, Node, NodeIx, NodeMap, Nodes, Place, PlaceExt as _, Rule, Spread, Weight,
+    bounded::LoadFactor,
     plan::{Change, Region},
 };
 use quorate_sim::harness::formats::{Value, through_both};
@@ -136,15 +136,16 @@ impl Case<'_> {
     fn check_spread(&self, table: &dyn Place, promises: Promises, label: &str) {
         let zone = |node: NodeIx| table.nodes().get(node).unwrap().domain(0);
         let zones: BTreeSet<_> = table.nodes().iter().map(|(node, _)| zone(node)).collect();
-        let spread = Spread::new(table, Rule::copies(3).even(0)).unwrap();
+        let Ok(spread) = Spread::new(table, Rule::copies(3).even(0)) else {
+            assert!(!promises.has_spares, "{label}");
+            return;
+        };
 
         for &hash in self.some_hashes() {
             let replicas: Vec<_> = spread.replicas_of(hash).nodes().collect();
             assert_eq!(replicas.first().copied(), table.locate(hash), "{label}");
-            if promises.has_spares {
-                assert_eq!(replicas.len(), self.count.min(REPLICAS), "{label}");
-                assert_eq!(replicas.into_iter().map(zone).collect::<BTreeSet<_>>(), zones, "{label}");
-            }
+            assert_eq!(replicas.len(), self.count.min(REPLICAS), "{label}");
+            assert_eq!(replicas.into_iter().map(zone).collect::<BTreeSet<_>>(), zones, "{label}");
         }
     }
 

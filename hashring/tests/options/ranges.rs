@@ -30,7 +30,7 @@ fn check<K: Ord + Value>(key: fn(i64) -> K) {
         for key in (0..110).map(key) {
             let before = set(old.locate(&key).value);
             let after = set(new.locate(&key).value);
-            match plan.changes().iter().find(|change| change.region().as_range().contains(&key)) {
+            match plan.changes().iter().find(|change| change.region().contains(&key)) {
                 Some(change) => {
                     assert_eq!([set(change.old()), set(change.new())], [before, after], "{key:?}");
                 }

@@ -4,7 +4,7 @@ use std::num::NonZeroU32;
 
 use quorate_hashring::{
     Anchor, Elastic as _, Hashing, Hrw, Jump, JumpBack, KeyHash, Maglev, MaglevSize, ModN, Node, Nodes, Plan,
-    Ring, RingDialect, SlotSpec, Slots, plan::HashSpan,
+    Ring, RingDialect, Rule, SlotSpec, Slots, Spread, plan::HashSpan,
 };
 use quorate_sim::depth;
 
@@ -78,7 +78,8 @@ fn for_each_case(check: fn(&Case<'_>)) {
 
 fn check_ring(case: &Case<'_>, name: &str, promises: Promises, build: impl Fn(Nodes) -> Ring) {
     let [old, new] = case.check(name, promises, build);
-    let plan = Plan::between(&old, &new, 3).unwrap();
+    let spread = |ring| Spread::new(ring, Rule::copies(3)).unwrap();
+    let plan = Plan::between_spreads(&spread(&old), &spread(&new)).unwrap();
     case.check_plan(name, [&old, &new], plan.changes(), HashSpan::contains);
 }
 
@@ -112,7 +113,7 @@ fn dialects_keep_their_promises() {
             let balanced = if has_clustered_tokens { 0 } else { 3 };
             let promises = Promises { arcs: 16.0, balanced, moves_least: false, ..DIRECT };
 
-            let empty = Ring::like(dialect).with_hashing(case.hashing);
+            let empty = Ring::with_dialect(dialect).with_hashing(case.hashing);
             let name = format!("{dialect:?}");
             check_ring(case, &name, promises, |nodes| empty.clone().with_nodes(nodes).unwrap());
         }

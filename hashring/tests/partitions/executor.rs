@@ -17,7 +17,7 @@ use quorate_sim::depth;
 use serde::{Serialize, de::DeserializeOwned};
 
 use super::{
-    plans::{range_maps, range_plan, rings},
+    plans::{plan_ignoring_zones, range_maps, range_plan, rings},
     tables::{nodes, table},
     waves::{limits, within},
 };
@@ -159,7 +159,10 @@ where
         let mut early = copy.clone();
         early.action = Action::Drop;
         let started = self.progress.clone().start(&early);
-        assert_eq!(started, Err(StepError::OutOfTurn { stage: Stage::Waiting }), "{early:?}");
+        // The copy is waiting, or a restart has interrupted it.
+        let is_rejected =
+            matches!(started, Err(StepError::OutOfTurn { stage: Stage::Waiting | Stage::Adding }));
+        assert!(is_rejected, "{early:?}: {started:?}");
     }
 
     /// The source is the node that loses the replica. If that is dead, it is another complete replica, and alive if any is.
@@ -308,7 +311,6 @@ where
         assert_eq!(plan, self.plan);
         self.plan = plan;
         self.progress = round_trip(&self.progress, &mut self.rng);
-        self.progress.restart();
     }
 
     fn check_progress(&self) {
@@ -404,7 +406,7 @@ pub(crate) fn progress_survives_failures_and_restarts() {
             _ => {
                 let [old, new] = rings(&mut rng);
                 let copies = 1 + index(&mut rng, 3);
-                Executor::new(Plan::between(&old, &new, copies).unwrap(), rng).run();
+                Executor::new(plan_ignoring_zones(&old, &new, copies), rng).run();
             }
         }
     }

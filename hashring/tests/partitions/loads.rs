@@ -3,9 +3,11 @@
 use core::time::Duration;
 
 use quorate_hashring::{
-    Decision, FanOut, HotKeys, LoadLimits, LoadLimitsError, LoadSplit, Place as _, PlaceExt as _, RangeId,
-    RangeMap, SlotSpec, Slots,
-    Touched::{self, Key, Span},
+    HotKeys, LoadSplit, Place as _, PlaceExt as _, RangeMap, SlotSpec, Slots,
+    range::{
+        Decision, FanOut, LoadLimits, LoadLimitsError, RangeId,
+        Touched::{self, Key, Span},
+    },
 };
 use quorate_machine::Rng;
 use quorate_sim::depth;

@@ -6,12 +6,12 @@ use std::{cmp::Ordering, sync::Arc};
 use quorate_hashring::{
     Elastic as _, Hashing, Hrw, KeyHash, ModN, Node, Nodes, Place, PlaceExt as _, Plan, RangeMap, Ring, Rule,
     SlotSpec, Slots, Spread, Weight,
-    plan::{Fingerprint, Fraction, HashSpan, KeySpan, PlanError, Region as _, moved_keys},
+    plan::{Fingerprint, Fraction, HashSpan, Incomparable, KeySpan, PlanError, Region as _, moved_keys},
 };
 use quorate_machine::Rng;
 use quorate_sim::depth;
 
-use super::tables::{node, nodes, table};
+use super::tables::{drain, node, nodes, rebalanced, table};
 
 /// A ring of some of ten nodes, with few tokens.
 pub(crate) fn ring(rng: &mut Rng) -> Ring {
@@ -27,6 +27,16 @@ pub(crate) fn rings(rng: &mut Rng) -> [Ring; 2] {
     let mut new = old.clone();
     change_nodes(&mut new, rng);
     [old, new]
+}
+
+/// The plan between two rings whose replicas are on the first `copies` nodes, whatever their zones.
+pub(crate) fn plan_ignoring_zones(old: &Ring, new: &Ring, copies: usize) -> Plan<HashSpan> {
+    if copies <= 1 {
+        return Plan::between(old, new, copies).unwrap();
+    }
+
+    let spread = |ring| Spread::new(ring, Rule::copies(u16::try_from(copies).unwrap())).unwrap();
+    Plan::between_spreads(&spread(old), &spread(new)).unwrap()
 }
 
 /// Adds and removes some nodes, or changes their weights. At least one node remains.
@@ -84,11 +94,9 @@ pub(crate) fn plans_are_the_exact_difference() {
     for round in 0..depth::scaled(120) {
         let [old, new] = rings(&mut rng);
         let copies = usize::try_from(rng.below(4)).unwrap_or(0);
-        let plan = Plan::between(&old, &new, copies).unwrap();
-        assert!(
-            plan.is_between(Fingerprint::of(&old, copies).unwrap(), Fingerprint::of(&new, copies).unwrap())
-        );
-
+        let plan = plan_ignoring_zones(&old, &new, copies);
+        assert_eq!(plan.old(), Fingerprint::of(&old, copies).unwrap());
+        assert_eq!(plan.new_table(), Fingerprint::of(&new, copies).unwrap());
         assert_eq!(plan.is_empty(), plan.changes().is_empty());
 
         let zoned = round % 2 == 0 && copies > 0;
@@ -116,7 +124,7 @@ pub(crate) fn plans_are_the_exact_difference() {
             (0..=rng.below(6)).map(|_| 1 + u32::try_from(rng.below(3)).unwrap_or(0)).collect();
         let mut old = table(SlotSpec { count: 100, copies: 2, ..SlotSpec::default() }, nodes(&weights, &[]));
         old.add(Node::new("z")).unwrap();
-        let new = old.rebalanced();
+        let new = rebalanced(&old);
         let plan = Plan::between(&old, &new, 2).unwrap();
         let mut applied = old.clone();
         for change in plan.changes() {
@@ -201,7 +209,7 @@ fn a_plan_moves_at_least_the_unavoidable_fraction() {
     for _ in 0..200 {
         let [old, new] = rings(&mut rng);
         for copies in 1..4 {
-            let plan = Plan::between(&old, &new, copies).unwrap();
+            let plan = plan_ignoring_zones(&old, &new, copies);
             assert!(plan.moved() >= plan.unavoidable(), "{} of {}", plan.moved(), plan.unavoidable());
             assert!(plan.moved() <= Fraction::new(1, 1), "{} moves", plan.moved());
         }
@@ -229,12 +237,12 @@ fn a_plan_moves_at_least_the_unavoidable_fraction() {
     let heavy = |weights: &[u32]| {
         ModN::new(Hashing::default()).with_nodes(Nodes::of(nodes(weights, &[])).unwrap()).unwrap()
     };
-    let swapped = moved_keys(&heavy(&[1, 1]), &heavy(&[1]), []).minimum;
+    let swapped = moved_keys(&heavy(&[1, 1]), &heavy(&[1]), []).unwrap().minimum;
     assert_eq!(swapped, Fraction::new(1, 2));
 
     // A drained node is still in the table, but has no share.
     let slots = table(SlotSpec { count: 240, ..SlotSpec::default() }, nodes(&[1, 1, 1], &[]));
-    let plan = Plan::between(&slots, &slots.drained(&["a"]).unwrap(), 1).unwrap();
+    let plan = Plan::between(&slots, &drain(&slots, &["a"]).unwrap(), 1).unwrap();
     assert_eq!(plan.minimum(), Fraction::new(1, 3));
 
     // With a single replica, rebalancing moves exactly the minimum.
@@ -242,7 +250,7 @@ fn a_plan_moves_at_least_the_unavoidable_fraction() {
         let spec = SlotSpec { count, ..SlotSpec::default() };
         let mut old = table(spec, nodes(&[1, 1, 1, 1, 1], &[]));
         old.add(Node::new("f")).unwrap();
-        let plan = Plan::between(&old, &old.rebalanced(), 1).unwrap();
+        let plan = Plan::between(&old, &rebalanced(&old), 1).unwrap();
         assert_eq!(plan.moved(), plan.unavoidable());
 
         let apart = plan.moved().as_f64() - plan.minimum().as_f64();
@@ -259,7 +267,6 @@ fn a_plan_has_the_fingerprints_of_both_tables() {
     assert_eq!(plan.old(), Fingerprint::of(&old, 2).unwrap());
     assert_eq!(plan.new_table(), Fingerprint::of(&new, 2).unwrap());
     assert_ne!(plan.old(), plan.new_table());
-    assert!(!plan.is_between(plan.old(), plan.old()));
     assert_eq!(Plan::between(&&old, &&new, 2).unwrap(), plan, "references have the same plan");
 }
 
@@ -413,11 +420,11 @@ fn tables_of_different_kinds_have_no_plan() {
     // A plan belongs to its two tables only.
     let mut two = one.clone();
     two.add(Node::new("c")).unwrap();
-    let two = two.rebalanced();
+    let two = rebalanced(&two);
     let print = |slots: &Slots| Fingerprint::of(slots, 1);
     let plan = Plan::between(&one, &two, 1).unwrap();
-    assert!(plan.is_between(print(&one).unwrap(), print(&two).unwrap()), "a plan is not for its tables");
-    assert!(!plan.is_between(print(&two).unwrap(), print(&one).unwrap()), "a plan goes both ways");
+    assert_eq!(Ok(plan.old()), print(&one));
+    assert_eq!(Ok(plan.new_table()), print(&two));
 
     let mut heavier = one.clone();
     heavier.set_weight("a", Weight::new(2).unwrap()).unwrap();
@@ -446,7 +453,7 @@ fn keys_are_counted_where_there_are_no_regions() {
         let [old, new] = rings(&mut rng);
         let plan = Plan::between(&old, &new, 1).unwrap();
         let planned = |&&hash: &&KeyHash| plan.changes().iter().any(|change| change.region().contains(hash));
-        let counted = moved_keys(&old, &new, hashes.iter().copied());
+        let counted = moved_keys(&old, &new, hashes.iter().copied()).unwrap();
         assert_eq!(counted.moved, hashes.iter().filter(planned).count() as u64, "{counted:?}");
         assert_eq!(counted.minimum, plan.minimum(), "{counted:?}, not {}", plan.minimum());
     }
@@ -457,18 +464,18 @@ fn keys_are_counted_where_there_are_no_regions() {
     more.add(Node::new("e")).unwrap();
     let hrw = |nodes: &Nodes| Hrw::new(Hashing::default()).with_nodes(nodes.clone()).unwrap();
     let mod_n = |nodes: &Nodes| ModN::new(Hashing::default()).with_nodes(nodes.clone()).unwrap();
-    let good = moved_keys(&hrw(&all), &hrw(&more), hashes.iter().copied());
-    let bad = moved_keys(&mod_n(&all), &mod_n(&more), hashes.iter().copied());
+    let good = moved_keys(&hrw(&all), &hrw(&more), hashes.iter().copied()).unwrap();
+    let bad = moved_keys(&mod_n(&all), &mod_n(&more), hashes.iter().copied()).unwrap();
     assert_eq!(good.needless, 0, "{good:?}");
     assert!(good.moved > 600, "{good:?}");
     assert!(bad.needless > 2_000 && bad.moved > 3_000, "{bad:?}");
     assert_eq!(good.minimum, Fraction::new(1, 5), "{good:?}");
 
     let none = ModN::new(Hashing::default()).with_nodes(Nodes::new()).unwrap();
-    let born = moved_keys(&none, &hrw(&all), hashes.iter().copied());
+    let born = moved_keys(&none, &hrw(&all), hashes.iter().copied()).unwrap();
     assert_eq!((born.moved, born.needless), (4_000, 0), "{born:?}");
     assert_eq!(born.keys, 4_000);
-    assert_eq!(moved_keys(&none, &none, []).part(), Fraction::ZERO, "nothing of nothing");
+    assert_eq!(moved_keys(&none, &none, []).unwrap().part(), Fraction::ZERO, "nothing of nothing");
 }
 
 #[test]
@@ -510,4 +517,23 @@ pub(crate) fn a_stored_plan_that_drops_the_last_replica_of_a_key_is_rejected() {
 
     let error = serde_json::from_str::<Plan<HashSpan>>(&stored.to_string()).unwrap_err();
     assert_eq!(error.to_string(), PlanError::DropsLastReplica.to_string());
+}
+
+#[test]
+pub(crate) fn several_replicas_on_a_ring_with_zones_need_a_rule() {
+    let zoned = ring_of(Hashing::default(), nodes(&[1, 1, 1], &["n", "n", "s"]));
+    let plain = ring_of(Hashing::default(), nodes(&[1, 1, 1, 1], &[]));
+    assert_eq!(Plan::between(&zoned, &plain, 2), Err(PlanError::NeedsRule));
+    assert_eq!(Plan::between(&plain, &zoned, 2), Err(PlanError::NeedsRule));
+    assert!(Plan::between(&zoned, &plain, 1).is_ok(), "no rule changes the owner");
+
+    // The remedy gives the same plan, so stored progress fits it.
+    let smaller = ring_of(Hashing::default(), nodes(&[1, 1, 1], &[]));
+    assert_eq!(plan_ignoring_zones(&smaller, &plain, 2), Plan::between(&smaller, &plain, 2).unwrap());
+}
+
+#[test]
+pub(crate) fn keys_are_not_counted_between_different_hash_keys() {
+    let [old, new] = [[0, 0], [1, 2]].map(|key| ring_of(Hashing::keyed(key), nodes(&[1, 1, 1], &[])));
+    assert_eq!(moved_keys(&old, &new, (0..100).map(KeyHash::mixed)), Err(Incomparable));
 }

@@ -8,7 +8,10 @@
 
 use std::collections::BTreeMap;
 
-use quorate_hashring::{MergeError, RangeEpoch, RangeId, RangeMap, RangeRef, ReassignReason, SplitReason};
+use quorate_hashring::{
+    RangeMap,
+    range::{MergeError, RangeEpoch, RangeId, RangeRef, ReassignReason, SplitReason},
+};
 
 /// Returns an error if a condition is false.
 macro_rules! ensure {

@@ -26,12 +26,6 @@ fn keyed_plan(key: &str) -> Plan<KeySpan<String>> {
     Plan::between_keyed_ranges(&old, &new, |key| key.as_bytes().to_vec()).unwrap()
 }
 
-#[expect(deprecated, reason = "`Plan::between_ranges` must keep working")]
-fn unkeyed_plan<K: Ord + Clone + Debug>(key: &K) -> Plan<KeySpan<K>> {
-    let (old, new) = split_at(key);
-    Plan::between_ranges(&old, &new).unwrap()
-}
-
 fn accepts<R: Region>(plan: &Plan<R>, progress: &Progress) -> bool {
     Schedule::new(plan, MoveLimits::default(), |_| 1).unwrap().ready(progress).is_ok()
 }
@@ -48,21 +42,14 @@ pub(crate) fn progress_fits_only_the_plan_with_the_same_keys() {
 }
 
 /// A caller whose progress is rejected would start again, and copy from nodes that have dropped their
-/// replicas.
+/// replicas. The fingerprint in this text omits the keys.
 #[test]
-fn a_recomputed_plan_accepts_the_progress_of_a_release() {
+pub(crate) fn a_recomputed_plan_accepts_the_progress_of_a_release() {
     let stored = r#"{"version":"progress/1","plan":1231075986636778919,"stages":["Added"],"failures":[]}"#;
     let progress: Progress = serde_json::from_str(stored).unwrap();
-    assert!(accepts(&unkeyed_plan(&"t".to_owned()), &progress));
-}
+    assert!(accepts(&keyed_plan("t"), &progress));
 
-#[test]
-fn progress_survives_a_new_name_for_the_type_of_the_keys() {
-    #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-    struct Key(u64);
-    #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-    struct RowKey(u64);
-
-    let progress = Progress::new(&unkeyed_plan(&Key(7)));
-    assert!(accepts(&unkeyed_plan(&RowKey(7)), &progress));
+    let (old, new) = split_at(&7_u8);
+    let back = Plan::between_keyed_ranges(&new, &old, |key| vec![*key]).unwrap();
+    assert!(!accepts(&back, &progress));
 }

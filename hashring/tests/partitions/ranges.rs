@@ -1,7 +1,10 @@
 //! Checks that range maps agree with a map from every single key.
 
 use quickcheck::{Arbitrary, Gen, QuickCheck};
-use quorate_hashring::{MergeError, RangeMap, ReassignReason, SplitReason};
+use quorate_hashring::{
+    RangeMap,
+    range::{MergeError, ReassignReason, SplitReason},
+};
 use quorate_sim::depth;
 
 use super::range_model::{Map, Model, Op, step};

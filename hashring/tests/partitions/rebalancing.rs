@@ -1,10 +1,10 @@
 //! Checks of rebalancing: shares are fair, and nothing moves unnecessarily.
 
-use quorate_hashring::{Node, Nodes, Place as _, RetargetError, SlotSpec, Slots};
+use quorate_hashring::{Node, Nodes, Place as _, SlotSpec, Slots, slots::RetargetError};
 use quorate_machine::Rng;
 use quorate_sim::depth;
 
-use super::tables::{filled, loads, moved, nodes, replicas, table};
+use super::tables::{drain, filled, loads, moved, nodes, rebalanced, replicas, table};
 
 fn spec(count: u32, copies: u32, apart: Option<u32>) -> SlotSpec {
     SlotSpec { count, copies, apart, ..SlotSpec::default() }
@@ -49,7 +49,7 @@ pub(crate) fn no_table_with_fair_shares_is_nearer() {
         let stride = if depth::is_full() { 1 } else { 11 };
         for before in all.iter().step_by(stride) {
             let table = filled(spec(count, 1, None), &nodes(&weights, &[]), before);
-            let after = replicas(&table.rebalanced());
+            let after = replicas(&rebalanced(&table));
             assert!(fair.contains(&&after), "{before:?} becomes {after:?} for weights {weights:?}");
             let least = fair.iter().map(|fair| moved(before, fair)).min().unwrap_or(0);
             let moved = moved(before, &after);
@@ -94,7 +94,7 @@ pub(crate) fn no_table_with_as_many_replicas_is_nearer() {
         let stride = if depth::is_full() { 1 } else { 97 };
         for before in all.iter().step_by(stride) {
             let table = filled(spec(count, copies, apart), &nodes(weights, &zones), before);
-            let balanced = table.rebalanced();
+            let balanced = rebalanced(&table);
             let after = replicas(&balanced);
             let loads = loads(&balanced);
             let total = u64::from(count) * u64::from(copies);
@@ -120,7 +120,7 @@ pub(crate) fn no_table_with_as_many_replicas_is_nearer() {
 fn each_node_with_an_excess_starts_a_chain() {
     let before = [[0, 2], [0, 2], [1, 2], [1, 2], [3, 4], [3, 4]].map(Vec::from);
     let table = filled(spec(6, 2, None), &nodes(&[1, 1, 6, 2, 2], &[]), &before);
-    assert_eq!(loads(&table.rebalanced()), [1, 1, 6, 2, 2]);
+    assert_eq!(loads(&rebalanced(&table)), [1, 1, 6, 2, 2]);
 }
 
 /// Whether a cycle of moves between the nodes would keep their loads and save a move (Floyd and Warshall).
@@ -159,11 +159,11 @@ fn a_crowded_table_is_drained_in_one_pass_with_the_fewest_moves() {
         let leaving = [&[][..], &["a"], &["e"], &["e", "f"]][below(4)];
 
         let table = filled(spec(12, 3, Some(0)), &nodes(&weights, &zones), &before);
-        let drained = table.drained(leaving).unwrap();
+        let drained = drain(&table, leaving).unwrap();
         let after = replicas(&drained);
         assert!(leaving.iter().all(|name| drained.load(name) == Some(0)), "{before:?} becomes {after:?}");
         assert!(!has_saving_cycle(&before, &after, &zones), "{before:?} becomes {after:?}");
-        assert_eq!(loads(&drained.drained(leaving).unwrap()), loads(&drained), "{before:?}, {weights:?}");
+        assert_eq!(loads(&drain(&drained, leaving).unwrap()), loads(&drained), "{before:?}, {weights:?}");
     }
 }
 
@@ -209,7 +209,7 @@ fn shares_are_within_one_slot() {
             table.add(node).unwrap();
         }
 
-        let table = table.rebalanced();
+        let table = rebalanced(&table);
         check_shares(&table, &weights, &zones);
     }
 }
@@ -259,7 +259,7 @@ fn larger_tables_move_about_the_excess_of_their_nodes() {
             let mut table = table(spec, all.iter().take(20).cloned());
             for node in all.into_iter().skip(20) {
                 table.add(node).unwrap();
-                let after = table.rebalanced();
+                let after = rebalanced(&table);
                 let moved = moved(&replicas(&table), &replicas(&after));
                 let too_much =
                     loads(&table).iter().zip(loads(&after)).map(|(a, b)| a.saturating_sub(b)).sum::<u64>();
@@ -284,7 +284,7 @@ fn pinned_slots_stay_and_drained_nodes_own_none() {
         }
 
         table.set_weight("a", quorate_hashring::Weight::ONE).unwrap();
-        let after = table.rebalanced();
+        let after = rebalanced(&table);
         for slot in table.pinned() {
             assert_eq!(table.replicas(slot), after.replicas(slot), "pinned slot {slot} has moved");
         }
@@ -292,7 +292,7 @@ fn pinned_slots_stay_and_drained_nodes_own_none() {
         for slot in table.pinned().collect::<Vec<_>>() {
             table.unpin(table.epoch(), slot).unwrap();
         }
-        let Ok(after) = table.drained(&["a"]) else {
+        let Ok(after) = drain(&table, &["a"]) else {
             assert_eq!(weights.len(), 1);
             continue;
         };
@@ -310,7 +310,7 @@ fn a_balanced_table_stays_as_it_is() {
     for _ in 0..100 {
         let (weights, zones) = world(&mut rng);
         let table = table(spec(100, 2, Some(0)), nodes(&weights, &zones));
-        let again = table.rebalanced();
+        let again = rebalanced(&table);
         assert_eq!(again, table, "a balanced table of weights {weights:?} changes");
     }
 }
@@ -331,7 +331,7 @@ pub(crate) fn nodes_own_their_share() {
         if rng.below(2) == 0 {
             weights.push(3);
             table.add(super::tables::node("zz", 3)).unwrap();
-            table = table.rebalanced();
+            table = rebalanced(&table);
         }
 
         let mut owned = vec![0; weights.len()];
@@ -348,9 +348,8 @@ pub(crate) fn nodes_own_their_share() {
     }
 }
 
-/// The other tests compare `retargeted` with the best tables.
 #[test]
-pub(crate) fn an_even_choice_of_slots_changes_neither_shares_nor_the_number_of_moves() {
+pub(crate) fn a_new_list_keeps_pins_and_zones_and_is_balanced_in_one_pass() {
     let mut rng = Rng::new(4);
     for _ in 0..depth::scaled(3_000).max(150) {
         let (weights, zones) = world(&mut rng);
@@ -367,14 +366,7 @@ pub(crate) fn an_even_choice_of_slots_changes_neither_shares_nor_the_number_of_m
             }
         }
 
-        let plain = old.retargeted(&list);
-        let even = old.retargeted_evenly(&list);
-        assert_eq!(even.as_ref().err(), plain.as_ref().err());
-        let (Ok(plain), Ok(even)) = (plain, even) else { continue };
-
-        let before = replicas(&old);
-        assert_eq!(loads(&even), loads(&plain), "{before:?}");
-        assert_eq!(moved(&before, &replicas(&even)), moved(&before, &replicas(&plain)), "{before:?}");
+        let Ok(even) = old.retargeted_evenly(&list) else { continue };
         for slot in even.pinned() {
             assert_eq!(even.replicas(slot), old.replicas(slot), "pinned slot {slot} has moved");
         }
@@ -401,7 +393,7 @@ fn a_table_follows_its_list_of_nodes() {
         let before = list(&mut rng);
         let after = list(&mut rng);
         let old = Slots::new(spec(48, 2, Some(0))).unwrap().with_nodes(before.clone());
-        let new = match old.retargeted(&after) {
+        let new = match old.retargeted_evenly(&after) {
             Ok(new) => new,
             Err(error) => {
                 assert!(after.is_empty() && !before.is_empty(), "{error} from {before:?} to {after:?}");
@@ -414,11 +406,14 @@ fn a_table_follows_its_list_of_nodes() {
 
         let domains: std::collections::BTreeSet<_> = after.iter().map(|(_, node)| node.domain(0)).collect();
         assert!((0..48).all(|slot| new.replicas(slot).len() == domains.len().min(2)), "replicas are missing");
-        assert!(new.retargeted(&after).is_ok_and(|again| again == new), "the same list changes something");
+        assert!(
+            new.retargeted_evenly(&after).is_ok_and(|again| again == new),
+            "the same list changes something"
+        );
     }
     let old = Slots::new(spec(48, 2, Some(0)))
         .unwrap()
         .with_nodes(Nodes::of([Node::new("a").within(["z"])]).unwrap());
-    let moved = old.retargeted(&Nodes::of([Node::new("a").within(["y"])]).unwrap());
+    let moved = old.retargeted_evenly(&Nodes::of([Node::new("a").within(["y"])]).unwrap());
     assert!(matches!(moved, Err(RetargetError::OtherDomain { .. })), "a node changes its domain: {moved:?}");
 }

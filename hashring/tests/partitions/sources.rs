@@ -7,12 +7,15 @@ use std::{
 
 use quorate_hashring::{
     Node, Plan, RangeMap, Ring, Rule, SlotSpec, Slots, Spread,
-    plan::{Action, Change, HashSpan, MoveLimits, Progress, Region, Schedule},
+    plan::{Action, Change, HashSpan, MoveLimits, Progress, Region, Schedule, ScheduleError},
 };
 use quorate_machine::Rng;
 use quorate_sim::depth;
 
-use super::{plans::plan_of, tables::table};
+use super::{
+    plans::plan_of,
+    tables::{drain, table},
+};
 
 const DEAD: &str = "dead";
 
@@ -79,9 +82,8 @@ pub(crate) fn a_plan_finishes_without_its_dead_source() {
 #[test]
 fn the_other_nodes_share_the_reads_of_a_dead_one() {
     let old = slots(3, &["a", "b", "c", "d", "e", DEAD]);
-    let plan = Plan::between(&old, &old.drained(&[DEAD]).unwrap(), 3).unwrap();
-    let waves =
-        |dead| Schedule::without_sources(&plan, MoveLimits::default(), |_| 1, dead).unwrap().waves().count();
+    let plan = Plan::between(&old, &drain(&old, &[DEAD]).unwrap(), 3).unwrap();
+    let waves = |dead| schedule_without(&plan, dead).waves().count();
 
     // The node that leaves sends its 12 replicas one after the other, and then drops the last one.
     assert_eq!(waves(&[]), 13);
@@ -112,7 +114,7 @@ fn schedule_without<'a, R: Region>(plan: &'a Plan<R>, dead: &[&str]) -> Schedule
 #[test]
 pub(crate) fn a_dead_target_does_not_stop_the_moves_to_other_nodes() {
     let old = slots(3, &["a", "b", "c", "d", "e", "f"]);
-    let plan = Plan::between(&old, &old.drained(&["f"]).unwrap(), 3).unwrap();
+    let plan = Plan::between(&old, &drain(&old, &["f"]).unwrap(), 3).unwrap();
 
     let targets = ["a", "b", "c", "d", "e"];
     for dead in targets {
@@ -203,7 +205,6 @@ fn execute_with_outage(plan: &Plan<u32>, healthy_waves: usize, dead: &[&str]) ->
     // Another process finishes the plan when the nodes return.
     let stored = postcard::to_vec(&progress).unwrap();
     let mut progress: Progress = postcard::from_bytes(&stored).unwrap();
-    progress.restart();
     assert!(degraded.ready(&progress).unwrap().iter().all(|step| step.action == Action::Add));
     for _ in 0..2 * plan.move_count() {
         execute_wave(&healthy, &mut progress, &[]);
@@ -223,6 +224,13 @@ pub(crate) fn no_region_loses_its_last_live_replica() {
     }
 }
 
+fn takes_part(plan: &Plan<u32>, name: &str) -> bool {
+    plan.changes()
+        .iter()
+        .flat_map(|change| [change.old(), change.new()])
+        .any(|nodes| nodes.contains(&name.into()))
+}
+
 #[test]
 pub(crate) fn a_lower_replication_factor_drops_no_live_replica_for_dead_ones() {
     let names = ["a", "b", "c", "d", "e"];
@@ -235,7 +243,8 @@ pub(crate) fn a_lower_replication_factor_drops_no_live_replica_for_dead_ones() {
         let old = slots(copies_before, &names[..4]);
         let plan = Plan::between(&old, &slots(copies_after, &names[first..]), 4).unwrap();
 
-        let dead: Vec<_> = names.into_iter().filter(|_| rng.below(3) == 0).collect();
+        let mut dead: Vec<_> = names.into_iter().filter(|_| rng.below(3) == 0).collect();
+        dead.retain(|name| takes_part(&plan, name));
         let healthy_waves = usize::try_from(rng.below(4)).unwrap();
         waiting += execute_with_outage(&plan, healthy_waves, &dead);
     }
@@ -299,4 +308,12 @@ fn each_fragment_still_exists_after_a_retried_copy() {
         fragments.sort_unstable();
         assert_eq!(fragments, [0, 1, 2, 3]);
     }
+}
+
+#[test]
+pub(crate) fn a_misspelled_dead_node_is_rejected() {
+    let plan = plan_of(&[["ab", "bc"]]);
+    let error = |dead: &[&str]| Schedule::without_sources(&plan, MoveLimits::default(), |_| 1, dead).err();
+    assert_eq!(error(&["a", "b", "c"]), None);
+    assert_eq!(error(&["a", "C"]), Some(ScheduleError::UnknownNode { name: "C".into() }));
 }

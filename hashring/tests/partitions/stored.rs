@@ -3,15 +3,16 @@
 use std::{fmt::Debug, sync::Arc};
 
 use quorate_hashring::{
-    HotKeys, LoadLimits, Node, Nodes, Place as _, Plan, RangeMap, SlotSpec, Slots,
+    HotKeys, Node, Nodes, Place as _, Plan, RangeMap, SlotSpec, Slots,
     plan::{Fingerprint, Fraction, HashSpan, KeySpan, MoveLimits, Progress, Schedule},
+    range::LoadLimits,
 };
 use quorate_machine::Rng;
 use serde::{Serialize, de::DeserializeOwned};
 
 use super::{
-    plans::{change_nodes, ring},
-    tables::{node, nodes, table},
+    plans::{change_nodes, plan_ignoring_zones, ring},
+    tables::{drain, node, nodes, rebalanced, table},
 };
 
 fn returns<T: Serialize + DeserializeOwned + PartialEq + Debug>(value: &T) -> String {
@@ -41,7 +42,7 @@ fn slots_and_plans_round_trip() {
             old.pin(old.epoch(), slot).unwrap();
         }
 
-        let new = old.rebalanced();
+        let new = rebalanced(&old);
         returns(&new);
         let plan = Plan::between(&old, &new, 2).unwrap();
         returns(&plan);
@@ -56,14 +57,13 @@ fn slots_and_plans_round_trip() {
                     _ => progress.finish(&step).unwrap(),
                 }
             }
-            returns(&progress);
-            progress.restart();
+            progress = serde_json::from_str(&returns(&progress)).unwrap();
         }
 
         let rings = ring(&mut rng);
         let mut others = rings.clone();
         change_nodes(&mut others, &mut rng);
-        returns(&Plan::between(&rings, &others, 3).unwrap());
+        returns(&plan_ignoring_zones(&rings, &others, 3));
     }
 }
 
@@ -103,8 +103,6 @@ fn ranges_and_counts_round_trip() {
 
     returns(&LoadLimits::default());
     returns(&MoveLimits::default());
-    let some: LoadLimits = serde_json::from_str(r#"{"split_rate":9}"#).unwrap();
-    assert_eq!(some, LoadLimits { split_rate: 9, ..LoadLimits::default() });
 }
 
 /// The exact serialized form. Every later release must be able to read it.
@@ -114,25 +112,25 @@ fn stored_formats_are_the_same_in_every_release() {
     let old = table(spec, [node("a", 1).within(["n"]), node("b", 2)]);
     let mut new = old.clone();
     new.add(node("c", 1)).unwrap();
-    let new = new.rebalanced();
+    let [b, c] = ["b", "c"].map(|name| new.nodes().find(name).unwrap());
+    new.assign(new.epoch(), 0, &[b, c]).unwrap();
+    new.assign(new.epoch(), 1, &[c, b]).unwrap();
+
     let plan = Plan::between(&old, &new, 2).unwrap();
-    let found = [returns(&old), returns(&plan), returns(&Progress::new(&plan))];
-    let expected = [SLOTS, PLAN, PROGRESS];
+    let progress = Progress::new(&plan);
+    assert_eq!(returns(&old), SLOTS);
+    assert_eq!(returns(&plan), PLAN_WITH_STRINGS);
+    assert_eq!(returns(&progress), PROGRESS.replace("5771194431036932323", r#""5771194431036932323""#));
+    assert_eq!(Fingerprint::of(&new, 2).unwrap().to_string(), PRINT);
 
-    for (found, expected) in found.iter().zip(expected) {
-        assert_eq!(found, expected);
-    }
-    let print = Fingerprint::of(&new, 2).unwrap().to_string();
-    assert_eq!(print, PRINT);
-
-    // Numbers become strings only beyond 64 bits.
-    let widest = PLAN.replace("\"all\":8", &format!("\"all\":{}", u64::MAX));
-    assert_eq!(returns(&serde_json::from_str::<Plan<u32>>(&widest).unwrap()), widest);
-    assert_eq!(returns(&Fraction::new(1, u64::MAX.into())), format!("[1,{}]", u64::MAX));
+    // Releases before 0.2 wrote numbers instead of strings.
+    assert_eq!(serde_json::from_str::<Plan<u32>>(PLAN).unwrap(), plan);
+    assert_eq!(serde_json::from_str::<Progress>(PROGRESS).unwrap(), progress);
 }
 
 const SLOTS: &str = r#"{"version":"slots/1","hashing":{"id":"sip13/1","key":[0,0]},"count":4,"copies":2,"apart":null,"tags":false,"epoch":2,"nodes":[{"name":"a","weight":1,"path":["n"]},{"name":"b","weight":2,"path":[]}],"runs":[[1,[1,0]],[2,[0,1]],[1,[1,0]]],"pinned":[]}"#;
 const PLAN: &str = r#"{"version":"plan/1","old":12954951705092601930,"new":3717434738212420509,"all":8,"unavoidable":2,"minimum":[1,4],"changes":[{"region":0,"old":["b","a"],"new":["b","c"]},{"region":1,"old":["a","b"],"new":["c","b"]}]}"#;
+const PLAN_WITH_STRINGS: &str = r#"{"version":"plan/1","old":"12954951705092601930","new":"3717434738212420509","minimum":"1/4","changes":[{"region":0,"old":["b","a"],"new":["b","c"]},{"region":1,"old":["a","b"],"new":["c","b"]}],"sums":["8","2"]}"#;
 const PROGRESS: &str =
     r#"{"version":"progress/1","plan":5771194431036932323,"stages":["Waiting","Waiting"],"failures":[]}"#;
 const PRINT: &str = "3396fb32d6d93b9d";
@@ -281,7 +279,7 @@ fn in_order<R: quorate_hashring::plan::Region>(regions: &[R]) -> bool {
 fn a_deserialized_table_places_alike() {
     let all = Nodes::of(["x", "a", "b", "c"].map(Node::new)).unwrap();
     let mut slots = Slots::new(SlotSpec { count: 64, ..SlotSpec::default() }).unwrap().with_nodes(all);
-    slots = slots.drained(&["x"]).unwrap();
+    slots = drain(&slots, &["x"]).unwrap();
     slots.remove("x").unwrap();
     let back: Slots = serde_json::from_str(&returns(&slots)).unwrap();
     for key in 0..500_u32 {

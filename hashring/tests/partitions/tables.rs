@@ -1,6 +1,6 @@
 //! Helpers: nodes, and tables with given replicas.
 
-use quorate_hashring::{Node, NodeIx, Nodes, Place as _, SlotSpec, Slots, Weight};
+use quorate_hashring::{Node, NodeIx, Nodes, Place as _, SlotSpec, Slots, Weight, slots::RetargetError};
 
 pub(crate) fn node(name: impl Into<String>, weight: u32) -> Node {
     Node::new(name.into()).weighing(Weight::new(weight).unwrap_or(Weight::ONE))
@@ -29,6 +29,20 @@ pub(crate) fn filled(spec: SlotSpec, nodes: &[Node], replicas: &[Vec<u32>]) -> S
         slots.assign(slots.epoch(), slot, &replicas).unwrap();
     }
     slots
+}
+
+/// The table after a rebalancing in which no node leaves.
+pub(crate) fn rebalanced(slots: &Slots) -> Slots {
+    slots.retargeted_evenly(slots.nodes()).unwrap()
+}
+
+/// The table after a rebalancing in which these nodes give up all slots.
+pub(crate) fn drain(slots: &Slots, leaving: &[&str]) -> Result<Slots, RetargetError> {
+    let mut staying = slots.nodes().clone();
+    for name in leaving {
+        staying.remove(name).unwrap();
+    }
+    slots.retargeted_evenly(&staying)
 }
 
 /// The replicas of each slot.

@@ -13,8 +13,8 @@ use quorate_machine::Rng;
 use quorate_sim::{depth, harness::shuffle};
 
 use super::{
-    plans::{plan_of, range_maps, range_plan, ring_of, rings},
-    tables::{nodes, table},
+    plans::{plan_ignoring_zones, plan_of, range_maps, range_plan, ring_of, rings},
+    tables::{drain, nodes, rebalanced, table},
 };
 
 /// The nodes that really have a complete replica of each changing region.
@@ -123,7 +123,7 @@ pub(crate) fn waves_keep_each_replica_until_it_is_replaced() {
     for _ in 0..depth::scaled(80) {
         let [old, new] = rings(&mut rng);
         let copies = 1 + usize::try_from(rng.below(3)).unwrap_or(0);
-        check_waves(&Plan::between(&old, &new, copies).unwrap(), &mut rng);
+        check_waves(&plan_ignoring_zones(&old, &new, copies), &mut rng);
     }
 
     for _ in 0..depth::scaled(60) {
@@ -132,8 +132,8 @@ pub(crate) fn waves_keep_each_replica_until_it_is_replaced() {
         let spec = SlotSpec { count: 40, copies: 3, ..SlotSpec::default() };
         let mut old = table(spec, nodes(&weights, &[]));
         old.add(Node::new("z")).unwrap();
-        check_waves(&Plan::between(&old, &old.rebalanced(), 3).unwrap(), &mut rng);
-        if let Ok(new) = old.rebalanced().drained(&["a"]) {
+        check_waves(&Plan::between(&old, &rebalanced(&old), 3).unwrap(), &mut rng);
+        if let Ok(new) = drain(&rebalanced(&old), &["a"]) {
             check_waves(&Plan::between(&old, &new, 3).unwrap(), &mut rng);
             check_waves(&Plan::between(&new, &old, 3).unwrap(), &mut rng);
         }
@@ -155,7 +155,7 @@ fn steps_out_of_turn_change_nothing() {
     let spec = SlotSpec { count: 16, ..SlotSpec::default() };
     let mut old = table(spec, nodes(&[1, 1], &[]));
     old.add(Node::new("z")).unwrap();
-    let plan = Plan::between(&old, &old.rebalanced(), 1).unwrap();
+    let plan = Plan::between(&old, &rebalanced(&old), 1).unwrap();
     let schedule = Schedule::new(&plan, MoveLimits::default(), |_| 1).unwrap();
     let mut progress = Progress::new(&plan);
     let step = schedule.ready(&progress).unwrap().into_iter().next().unwrap();
@@ -175,7 +175,7 @@ fn steps_out_of_turn_change_nothing() {
     assert_eq!(progress.start(&nobody), Err(StepError::NoSuchMove { moves }), "a step of no move begins");
 
     // The progress of one plan is rejected by another.
-    let back = Plan::between(&old.rebalanced(), &old, 1).unwrap();
+    let back = Plan::between(&rebalanced(&old), &old, 1).unwrap();
     let other = Schedule::new(&back, MoveLimits::default(), |_| 1).unwrap();
     let refused = other.ready(&progress).map(|_| ()).map_err(|error| (error.plan, error.progress));
     assert_eq!(refused, Err((back.fingerprint(), plan.fingerprint())));
@@ -232,4 +232,30 @@ fn stored_progress_with_impossible_stages_is_rejected() {
         let schedule = Schedule::new(&plan, MoveLimits::default(), |_| 1).unwrap();
         assert_eq!(schedule.ready(&progress).is_ok(), is_possible, "{case}");
     }
+}
+
+#[test]
+pub(crate) fn loaded_progress_offers_its_running_step_again_or_accepts_its_end() {
+    let plan = plan_of(&[["a", "b"]]);
+    let schedule = Schedule::new(&plan, MoveLimits::default(), |_| 1).unwrap();
+    let mut original = Progress::new(&plan);
+
+    for step in schedule.waves().flatten() {
+        original.start(&step).unwrap();
+        let loaded: Progress = postcard::from_bytes(&postcard::to_vec(&original).unwrap()).unwrap();
+        assert_eq!(schedule.ready(&loaded).unwrap(), core::slice::from_ref(&step));
+
+        let mut restarted = loaded.clone();
+        restarted.start(&step).unwrap();
+        assert_eq!(schedule.ready(&restarted).unwrap(), []);
+        assert!(restarted.start(&step).is_err(), "{step:?} starts twice");
+
+        // A replica that has loaded a snapshot gets only the report of the end.
+        let mut replica = loaded;
+        replica.finish(&step).unwrap();
+        original.finish(&step).unwrap();
+        assert_eq!(replica, original);
+        assert_eq!(schedule.ready(&replica), schedule.ready(&original));
+    }
+    assert!(original.is_done());
 }

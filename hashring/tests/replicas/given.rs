@@ -1,8 +1,8 @@
 //! A table with given preferences, which are all that `Spread` and `Bounded` use.
 
 use quorate_hashring::{
-    AddError, Elastic, Hashing, KeyHash, Node, NodeIx, Nodes, Place, UnknownNode, Walk, Weight, WeightError,
-    WeightReason,
+    AddError, Elastic, Hashing, KeyHash, Node, NodeIx, Nodes, Place, UnknownNode, Weight, WeightError,
+    WeightReason, iter::Walk,
 };
 use quorate_machine::Rng;
 

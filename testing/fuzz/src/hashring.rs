@@ -5,8 +5,9 @@ use core::fmt::Debug;
 use std::sync::Arc;
 
 use quorate_hashring::{
-    HotKeys, LoadLimits, LoadSplit, Nodes, Place as _, Plan, RangeMap, Ring, Slots,
+    HotKeys, LoadSplit, Nodes, Place as _, Plan, RangeMap, Ring, Slots,
     plan::{Action, Fingerprint, HashSpan, KeySpan, MoveLimits, Progress, Region, Schedule, Stage},
+    range::LoadLimits,
 };
 use serde::{Serialize, de::DeserializeOwned};
 
@@ -41,8 +42,7 @@ pub fn stored(data: &[u8]) {
         10 => drop(decode_and_check::<Nodes>(bytes)),
         _ => {
             if let Some(limits) = json::<LoadLimits>(bytes) {
-                // The limits may be rejected, but must not cause a panic.
-                let _ = LoadSplit::<u8>::new(limits, 1);
+                LoadSplit::<u8>::new(limits, 1).expect("deserialized limits are valid");
             }
         }
     }
@@ -110,17 +110,21 @@ fn check_slots(table: Option<Slots>) {
     check_replicas(&table);
 
     let copies = table.spec().copies as usize;
-    let balanced = table.rebalanced();
+    let balanced = table.retargeted_evenly(table.nodes()).expect("no node leaves");
     check_replicas(&balanced);
     assert!(balanced.shortfall() <= table.shortfall());
     assert!(table.pinned().all(|slot| table.replicas(slot) == balanced.replicas(slot)));
-    assert_eq!(balanced.rebalanced().epoch(), balanced.epoch(), "a second rebalancing has changed the table");
+    let again = balanced.retargeted_evenly(table.nodes()).expect("no node leaves");
+    assert_eq!(again.epoch(), balanced.epoch(), "a second rebalancing has changed the table");
 
     check_execution(&Plan::between(&table, &balanced, copies).expect("the tables are of one kind"));
-    let first = table.nodes().by_name().next().map(|(_, node)| node.name().to_owned());
-    if let Some(Ok(drained)) = first.as_deref().map(|name| table.drained(&[name])) {
+
+    let Some((_, first)) = table.nodes().by_name().next() else { return };
+    let mut others = table.nodes().clone();
+    others.remove(first.name()).expect("the table has this node");
+    if let Ok(drained) = table.retargeted_evenly(&others) {
         check_replicas(&drained);
-        assert_eq!(drained.load(first.as_deref().unwrap_or_default()), Some(0));
+        assert_eq!(drained.load(first.name()), Some(0));
         check_execution(&Plan::between(&balanced, &drained, copies).expect("the tables are of one kind"));
     }
 }
@@ -188,7 +192,6 @@ fn check_resumption(bytes: &[u8]) {
     }
 
     let mut progress: Progress = serde_json::from_value(spliced).expect("the stages are valid");
-    progress.restart();
     if schedule.ready(&progress).is_err() {
         return; // this plan cannot have such progress
     }

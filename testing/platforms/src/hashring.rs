@@ -5,7 +5,7 @@ use core::num::NonZeroU32;
 
 use quorate_hashring::{
     Anchor, Elastic, Hashing, Hrw, Jump, JumpBack, KeyHash, Maglev, MaglevSize, ModN, Node, Nodes, Place,
-    PlaceExt, Plan, Ring, RingDialect, SlotSpec, Slots, Weight, jump, jump_back,
+    PlaceExt, Plan, Ring, RingDialect, Rule, SlotSpec, Slots, Spread, Weight, jump, jump_back,
 };
 use serde::{Serialize, de::DeserializeOwned};
 
@@ -17,8 +17,9 @@ pub(crate) fn tables(digest: &mut Digest) {
     let old = change(digest, Ring::new(keyed, NonZeroU32::new(20).unwrap()), weighted_node);
     let mut new = old.clone();
     new.add(weighted_node(9)).unwrap();
-    digest.debug(&new.locate_probed(KeyHash::mixed(1), 21));
-    digest.debug(&Plan::between(&old, &new, 2).unwrap().fingerprint());
+    digest.debug(&new.locate_multi_probe(KeyHash::mixed(1), 21));
+    let spread = |ring| Spread::new(ring, Rule::copies(2).even(0)).unwrap();
+    digest.debug(&Plan::between_spreads(&spread(&old), &spread(&new)).unwrap().fingerprint());
 
     change(digest, Maglev::new(hashing, MaglevSize::new(1_009).unwrap()), weighted_node);
     change(digest, Hrw::default(), weighted_node);
@@ -38,12 +39,12 @@ pub(crate) fn compat(digest: &mut Digest) {
     };
 
     for dialect in [Libmemcached, Spymemcached] {
-        look_up(digest, &Ring::like(dialect).with_nodes(nodes(node)).unwrap());
+        look_up(digest, &Ring::with_dialect(dialect).with_nodes(nodes(node)).unwrap());
     }
     let size_min = 1_024;
     for dialect in [Libketama, LibmemcachedWeighted, Twemproxy, Envoy { size_min }, EnvoyMurmur2 { size_min }]
     {
-        look_up(digest, &Ring::like(dialect).with_nodes(nodes(weighted_node)).unwrap());
+        look_up(digest, &Ring::with_dialect(dialect).with_nodes(nodes(weighted_node)).unwrap());
     }
     change(digest, Maglev::envoy(MaglevSize::new(1_009).unwrap()), weighted_node);
     change(digest, ModN::new(Hashing::RedisSlot), node);
@@ -54,7 +55,7 @@ pub(crate) fn slots(digest: &mut Digest) {
     let mut old = Slots::new(spec).unwrap().with_nodes(nodes(weighted_node));
     old.add(weighted_node(9)).unwrap();
 
-    let new = digest.round_trip(&old.rebalanced());
+    let new = digest.round_trip(&old.retargeted_evenly(old.nodes()).unwrap());
     look_up(digest, &new);
     let plan = digest.round_trip(&Plan::between(&old, &new, 2).unwrap());
     assert!(plan.move_count() > 0, "the new node gets no slots");

@@ -1,7 +1,9 @@
 //! The options for the replicas of a key.
 
 use clap::Args;
-use quorate_hashring::Rule;
+use quorate_hashring::{Rule, RuleError};
+
+use crate::problem::Problem;
 
 /// The replication factor, and rules for failure domains.
 #[derive(Debug, Args)]
@@ -32,5 +34,16 @@ impl Replicas {
     /// The widest level at which each domain has at most one replica.
     pub(super) fn separation_level(&self) -> Option<u32> {
         self.strict.iter().min().and_then(|&level| u32::try_from(level).ok())
+    }
+}
+
+/// Explains why a table rejects the rule, in terms of the options.
+pub(super) fn rule_problem(error: RuleError) -> Problem {
+    match error {
+        RuleError::NotSeparated { level } => {
+            Problem::new(format!("--even {level}: slots cannot spread their replicas evenly"))
+                .hint(format!("use --strict {level}, or --by ring"))
+        }
+        other => Problem::new(other),
     }
 }

@@ -1,7 +1,11 @@
 //! Chains of moves, for replicas that no single move can place: one node gives a replica to a second, which
 //! gives a replica of another slot to a third.
 
-use alloc::{vec, vec::Vec};
+use alloc::{
+    collections::{BTreeMap, BTreeSet},
+    vec,
+    vec::Vec,
+};
 use core::cmp::Reverse;
 
 use super::{Rank, Rebalancer};
@@ -23,6 +27,10 @@ struct Hop {
     slot: usize,
 }
 
+/// The unpinned slots, grouped by their nodes now and before. All slots of a group offer the same moves, and a search
+/// prefers the first, so it can skip the others. In a small cluster, the groups are far fewer than the slots.
+type Groups = BTreeMap<[Vec<Rank>; 2], BTreeSet<usize>>;
+
 impl Reached {
     const START: Self = Self { cost: 0, moves: 0, by: None };
 
@@ -38,11 +46,31 @@ impl Rebalancer {
     pub(super) fn chains(&mut self) {
         // Each round places one replica.
         let lacking: u64 = (0..).take(self.want.len()).map(|rank| self.deficit_of(rank)).sum();
-        for _ in 0..lacking {
-            let reached = self.reach();
-            let Some(end) = self.cheapest_end(&reached) else { return };
-            self.walk_back(&reached, end);
+        if lacking == 0 {
+            return;
         }
+
+        let mut groups = Groups::new();
+        for slot in (0..self.slots.len()).filter(|&slot| !self.is_pinned(slot)) {
+            self.group_of_slot(&mut groups, slot).insert(slot);
+        }
+
+        for _ in 0..lacking {
+            let mut slots: Vec<usize> = groups.values().filter_map(BTreeSet::first).copied().collect();
+            slots.sort_unstable();
+
+            let reached = self.reach(&slots);
+            let Some(end) = self.cheapest_end(&reached) else { return };
+            self.walk_back(&reached, end, &mut groups);
+        }
+    }
+
+    fn group_of_slot<'a>(&self, groups: &'a mut Groups, slot: usize) -> &'a mut BTreeSet<usize> {
+        let mut nodes = [self.slots.of(slot).to_vec(), self.before.of(slot).to_vec()];
+        for list in &mut nodes {
+            list.sort_unstable();
+        }
+        groups.entry(nodes).or_default()
     }
 
     /// The node with a deficit that has the cheapest path. Ties go to the fewest moves, then to the first
@@ -56,7 +84,7 @@ impl Rebalancer {
 
     /// The cheapest path to each node (Bellman 1958). No cycle has a negative cost, so a path has at most as
     /// many moves as there are nodes.
-    fn reach(&self) -> Vec<Option<Reached>> {
+    fn reach(&self, slots: &[usize]) -> Vec<Option<Reached>> {
         let mut reached: Vec<Option<Reached>> = vec![None; self.want.len()];
         for (rank, place) in (0..).zip(&mut reached) {
             if self.has_excess(rank) {
@@ -71,7 +99,7 @@ impl Rebalancer {
             order.sort_by_key(|&rank| path_to(&before, rank).map(|path| Reverse((path.cost, path.moves))));
 
             let mut has_changed = false;
-            for slot in (0..self.slots.len()).filter(|&slot| !self.is_pinned(slot)) {
+            for &slot in slots {
                 has_changed |= self.relax(slot, &mut reached, &before, &order);
             }
             if !has_changed {
@@ -130,7 +158,7 @@ impl Rebalancer {
     }
 
     /// Makes the moves of the path to `end`, the last one first.
-    fn walk_back(&mut self, reached: &[Option<Reached>], end: Rank) {
+    fn walk_back(&mut self, reached: &[Option<Reached>], end: Rank, groups: &mut Groups) {
         self.adjust(end, 1);
         let mut to = end;
         for _ in 0..=reached.len() {
@@ -138,7 +166,9 @@ impl Rebalancer {
                 self.adjust(to, -1);
                 return;
             };
+            self.group_of_slot(groups, slot).remove(&slot);
             self.slots.put(slot, from, to);
+            self.group_of_slot(groups, slot).insert(slot);
 
             let Some(from) = from else { return };
             to = from;

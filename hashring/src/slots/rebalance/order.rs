@@ -8,7 +8,7 @@ use crate::hash::{KeyHash, mix};
 
 #[derive(Clone, Copy)]
 pub(super) enum Order {
-    /// Each new node takes the same slots as the one before it.
+    /// For a new table, whose replicas are all missing.
     Ascending,
     /// Each change takes other slots.
     Shuffled,

@@ -48,7 +48,7 @@ type HashRings = hash_rings::consistent::Ring<'static, u32, Sip13>;
 fn build(count: u32) -> Contest {
     let members = nodes(count);
     let batch =
-        move || Ring::new(hashing(), Ring::TOKENS).with_nodes(members.clone()).expect("the nodes fit");
+        move || Ring::new(hashing(), Ring::VIRTUAL_NODES).with_nodes(members.clone()).expect("the nodes fit");
     let one_by_one = move || {
         let mut map = NodeMap::new();
         for name in names(count) {

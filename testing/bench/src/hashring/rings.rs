@@ -12,7 +12,7 @@ use super::{
 use crate::contest::Contest;
 
 pub(super) fn ring(count: u32, tokens: u32) -> Ring {
-    let tokens = NonZeroU32::new(tokens).unwrap_or(Ring::TOKENS);
+    let tokens = NonZeroU32::new(tokens).unwrap_or(Ring::VIRTUAL_NODES);
     Ring::new(hashing(), tokens).with_nodes(nodes(count)).expect("the nodes fit")
 }
 
@@ -96,7 +96,7 @@ pub(super) fn ketama_of(count: u32) -> ketama::Ring {
 
 /// Both rings have the same tokens and hash function, so the owners must be equal.
 fn ketama_contest(count: u32) -> Contest {
-    let ours = Ring::like(RingDialect::Libketama).with_nodes(nodes(count)).expect("the nodes fit");
+    let ours = Ring::with_dialect(RingDialect::Libketama).with_nodes(nodes(count)).expect("the nodes fit");
     let theirs = ketama_of(count);
     let entrants = vec![
         entrant("quorate", move |key| ours.locate(ours.hash(key.0)).map_or(0, |node| node.get().into())),
@@ -120,7 +120,7 @@ fn multi_probe_contest(count: u32) -> Contest {
 
     let entrants = vec![
         owner_lookup("quorate", count, move |key| {
-            ours.locate_probed(ours.hash(key.0), 21).map(|node| node.get().into())
+            ours.locate_multi_probe(ours.hash(key.0), 21).map(|node| node.get().into())
         }),
         owner_lookup("hash-rings", count, move |key| Some(u64::from(*theirs.get_node(&key)))),
     ];

@@ -21,7 +21,8 @@ use quorate_fuzz::{
     wire::{Act, Piece, Script, stream, written},
 };
 use quorate_hashring::{
-    Elastic as _, Hashing, HotKeys, KeyHash, Node, Place as _, Plan, RangeMap, Ring, SlotSpec, Slots,
+    Elastic as _, Hashing, HotKeys, KeyHash, Node, Place as _, Plan, RangeMap, Ring, Rule, SlotSpec, Slots,
+    Spread,
     plan::{MoveLimits, Progress, Schedule},
 };
 use quorate_kv::{
@@ -610,11 +611,13 @@ fn tables() -> Vec<Vec<u8>> {
         let mut old = Slots::new(spec).expect("the numbers are sound");
         for (name, zone) in [("a", "n"), ("b", "s"), ("c", "n"), ("d", "w")] {
             old.add(node(name, zone)).expect("the names differ");
-            old = old.rebalanced();
+            old = old.retargeted_evenly(old.nodes()).expect("no node leaves");
         }
 
         old.pin(old.epoch(), 7).expect("the slot has an owner");
-        let new = old.drained(&["b"]).unwrap_or_else(|_| old.clone());
+        let mut others = old.nodes().clone();
+        others.remove("b").expect("the table has this node");
+        let new = old.retargeted_evenly(&others).unwrap_or_else(|_| old.clone());
         let plan = Plan::between(&old, &new, 3).expect("they hash alike");
         let mut progress = Progress::new(&plan);
         let schedule = Schedule::new(&plan, MoveLimits::default(), |_| 1).expect("something may move");
@@ -638,7 +641,9 @@ fn tables() -> Vec<Vec<u8>> {
 
         let before = ring.clone();
         ring.add(node("d", "s")).expect("the names differ");
-        let plan = Plan::between(&before, &ring, copies as usize).expect("they hash alike");
+        let rule = Rule::copies(u16::try_from(copies).expect("there are few replicas"));
+        let spread = |ring| Spread::new(ring, rule.clone()).expect("the rule names no level");
+        let plan = Plan::between_spreads(&spread(&before), &spread(&ring)).expect("they hash alike");
         inputs.extend([stored(RING, &ring), stored(NODES, ring.nodes()), stored(RING_PLAN, &plan)]);
     }
 

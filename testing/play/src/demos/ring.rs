@@ -20,7 +20,7 @@ use crate::{
 /// A node that does not respond within this time is removed from the ring.
 const REQUEST_TIMEOUT: Duration = Duration::from_millis(100);
 const KEYS: [char; 8] = ['A', 'B', 'C', 'D', 'E', 'F', 'G', 'H'];
-/// Virtual nodes per cache: few enough to draw. A real ring has [`Ring::TOKENS`].
+/// Virtual nodes per cache: few enough to draw. A real ring has [`Ring::VIRTUAL_NODES`].
 const TOKENS: NonZeroU32 = NonZeroU32::new(4).unwrap();
 /// The hash key is chosen so that the virtual nodes of five caches do not overlap in the drawing.
 const HASHING: Hashing = Hashing::keyed([380_373, 0]);

@@ -4,7 +4,8 @@
 use std::{any::type_name, time::Duration};
 
 use quorate_hashring::{
-    Hashing, LoadFactor, LoadLimits, MaglevSize, Node, RingDialect, Rule, SlotSpec, plan::MoveLimits,
+    Hashing, MaglevSize, Node, RingDialect, Rule, SlotSpec, bounded::LoadFactor, plan::MoveLimits,
+    range::LoadLimits,
 };
 use quorate_machine::Chance;
 use quorate_phi_detector::{
@@ -165,7 +166,7 @@ fn hashring() {
     check::<LoadFactor>(&json!(125));
     check::<MaglevSize>(&json!(251));
     check::<RingDialect>(&json!("twemproxy"));
-    check_table::<RingDialect>(&json!({ "envoy_listed": { "size_min": 9, "murmur2": true } }));
+    check::<RingDialect>(&json!({ "envoy_listed": { "size_min": 9, "murmur2": true } }));
 }
 
 #[test]

@@ -2,7 +2,10 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use quorate_hashring::{Hashing, LoadFactor, MaglevSize, Ring, RingDialect, Weight};
+use quorate_hashring::{
+    Hashing, MaglevSize, Node, Ring, RingDialect, Rule, SlotSpec, Weight, bounded::LoadFactor,
+    range::LoadLimits,
+};
 use quorate_machine::{Chance, NodeId};
 use quorate_phi_detector::{
     model::{AnyModel, Timeout},
@@ -18,6 +21,12 @@ use super::loaders::{LOADERS, Loader};
 fn read_duration(loader: Loader, duration: &Value) -> Result<Duration, String> {
     let config: Config = loader.load(&json!({ "id": 1, "voters": [1], "heartbeat": duration }))?;
     Ok(config.heartbeat)
+}
+
+/// `quorate-hashring` depends on none of our crates, so it calls jiff by itself.
+fn read_hashring_duration(loader: Loader, duration: &Value) -> Result<Duration, String> {
+    let limits: LoadLimits = loader.load(&json!({ "calm": duration }))?;
+    Ok(limits.calm)
 }
 
 fn read_voters(loader: Loader, voters: &Value) -> Result<Voters, String> {
@@ -44,6 +53,7 @@ fn a_duration_is_read_exactly() {
     for loader in LOADERS {
         for (value, duration) in &cases {
             assert_eq!(read_duration(loader, value), Ok(*duration), "{loader:?}: {value}");
+            assert_eq!(read_hashring_duration(loader, value), Ok(*duration), "{loader:?}: {value}");
         }
     }
 }
@@ -56,8 +66,10 @@ fn the_error_of_a_duration_shows_the_form() {
 
     for value in texts.chain([json!(500), json!(0.5), json!([150, 300])]) {
         for loader in LOADERS {
-            let error = read_duration(loader, &value).unwrap_err();
-            assert!(error.contains(r#"such as "500ms""#), "{loader:?}: {value}: {error}");
+            for read in [read_duration, read_hashring_duration] {
+                let error = read(loader, &value).unwrap_err();
+                assert!(error.contains(r#"such as "500ms""#), "{loader:?}: {value}: {error}");
+            }
         }
     }
 }
@@ -137,23 +149,31 @@ fn a_variant_has_its_own_data_and_no_other() {
     for loader in LOADERS {
         assert!(loader.load::<AnyModel>(&json!("timeout")).is_err(), "{loader:?}");
         assert!(loader.load::<AnyModel>(&json!({})).is_err(), "{loader:?}");
+        assert!(loader.load::<RingDialect>(&json!("envoy")).is_err(), "{loader:?}");
         assert!(loader.load::<RingDialect>(&json!({ "twemproxy": { "copies": 3 } })).is_err(), "{loader:?}");
     }
-    assert_eq!(Loader::Figment.load(&json!({ "twemproxy": {} })), Ok(RingDialect::Twemproxy));
 }
 
-/// Version 0.14 of the `config` crate ignores the case of a variant's name when it is asked for an enum.
 #[test]
-fn layered_configuration_may_have_capitals_in_a_name() {
-    for loader in [Loader::Figment, Loader::Config] {
-        assert_eq!(loader.load(&json!("Twemproxy")), Ok(RingDialect::Twemproxy), "{loader:?}");
+fn a_ring_is_read_as_yaml_and_ron_write_it() {
+    for ring in [Ring::default(), Ring::with_dialect(RingDialect::Twemproxy)] {
+        let ring = ring.with_hashing(Hashing::keyed([1, u64::MAX]));
+        assert_eq!(yaml_serde::from_str::<Ring>(&yaml_serde::to_string(&ring).unwrap()).unwrap(), ring);
     }
+
+    let mut ring = Ring::with_dialect(RingDialect::Envoy { size_min: 9 });
+    ring.add_node(Node::new("a").within(["north"])).unwrap();
+    assert_eq!(ron::from_str::<Ring>(&ron::to_string(&ring).unwrap()).unwrap(), ring);
 }
 
 #[test]
-fn a_ring_is_read_from_yaml_without_tags() {
-    let ring = Ring::like(RingDialect::Envoy { size_min: 9 });
-    assert_eq!(Loader::Yaml.load(&json!(ring)), Ok(ring));
+fn an_empty_setting_of_hashring_is_an_error() {
+    for file in ["name:", "name: a\npath:", "name: a\npath:\n-", "name: a\nweight:"] {
+        assert!(yaml_serde::from_str::<Node>(file).is_err(), "{file}");
+    }
+    assert!(yaml_serde::from_str::<Rule>("copies: 3\nlimits:").is_err());
+    assert!(yaml_serde::from_str::<SlotSpec>("copies: 3\napart:").is_err());
+    assert!(yaml_serde::from_str::<LoadLimits>("merge_rate:").is_err());
 }
 
 #[test]

@@ -5,7 +5,7 @@
 /// (Redis Cluster specification, "Hash tags").
 ///
 /// ```
-/// use quorate_hashring::hash_tag;
+/// use quorate_hashring::slots::hash_tag;
 ///
 /// assert_eq!(hash_tag(b"{user1000}.following"), b"user1000");
 /// assert_eq!(hash_tag(b"foo{}{bar}"), b"foo{}{bar}");
