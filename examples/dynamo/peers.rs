@@ -29,8 +29,7 @@ impl Peers {
             return; // it is in the ring already
         }
 
-        let mut detector = Detector::for_interval(HEARTBEAT_INTERVAL).expect("a valid interval");
-        detector.excuse(now); // or it would trust a peer that never sends a heartbeat
+        let detector = Detector::for_interval(HEARTBEAT_INTERVAL, now).expect("a valid interval");
         self.detectors.insert(peer, detector);
     }
 

@@ -28,7 +28,7 @@ use crate::{Beat, Detector, Model, Stamp, Threshold};
 /// };
 ///
 /// let ms = Duration::from_millis;
-/// let mut peer = Detector::new(Normal::new(Window::new(100, ms(10_000))?, ms(50), ms(1_000))?);
+/// let mut peer = Detector::new(Normal::new(Window::new(100, ms(10_000))?, ms(50), ms(1_000))?, Time::ZERO);
 /// let mut calibration = Calibration::new(&[Threshold::new(1.0)?, Threshold::new(8.0)?])?;
 /// for beat in 0..=1_000 {
 ///     calibration.heartbeat(&mut peer, Time::ZERO + ms(1_000) * beat);
@@ -80,8 +80,8 @@ impl Calibration {
         now: Time,
         stamp: Option<Stamp>,
     ) -> Beat {
-        let last = detector.last();
-        // A heartbeat exactly at the horizon is not late, so use φ one nanosecond earlier.
+        let last = detector.last_heartbeat();
+        // A heartbeat exactly at the timeout is not late, so use φ one nanosecond earlier.
         let before = Time::from_nanos(now.as_nanos().saturating_sub(1));
         let phi = detector.phi(before);
         let beat = match stamp {

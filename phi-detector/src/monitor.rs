@@ -93,6 +93,7 @@
 
 mod check;
 mod config;
+mod default_beat;
 mod durable;
 mod event;
 mod extra;

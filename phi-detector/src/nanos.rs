@@ -14,7 +14,7 @@ pub(crate) const fn to_float(nanos: u64) -> f64 {
 }
 
 /// The inverse of [`to_float`], for up to a day.
-#[cfg(feature = "serde")]
+#[cfg(any(feature = "monitor", feature = "serde"))]
 #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "it was a whole number")]
 pub(crate) const fn to_duration(nanos: f64) -> Duration {
     Duration::from_nanos(nanos as u64)

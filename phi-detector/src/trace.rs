@@ -6,6 +6,8 @@ mod spread;
 
 use alloc::vec::Vec;
 
+#[doc(no_inline)]
+pub use quorate_machine::Chance;
 use quorate_machine::{Rng, Time};
 
 pub use self::{

@@ -54,7 +54,7 @@ fn main() -> ExitCode {
 }
 
 fn a_detector_reserves_nothing() {
-    let mut peer = Detector::new(model());
+    let mut peer = Detector::new(model(), Time::ZERO);
     let levels = thresholds();
     let bytes = moved(|| {
         for beat in 0..1_000 {

@@ -65,7 +65,7 @@ fn missing_fields_get_their_defaults() {
     assert_eq!(read("batch", json!(9)), Config { batch: 9, ..defaults.clone() });
 
     let listener = Config { beat: None, ..defaults };
-    assert_eq!([read("beat", json!("off")), read("beat", Value::Null)], [listener.clone(), listener.clone()]);
+    assert_eq!(read("beat", json!("off")), listener);
     assert_eq!(read("beat", json!(false)), listener);
     assert_eq!(to_value(listener).unwrap()["beat"], "off");
 
@@ -109,7 +109,8 @@ fn the_default_beat_fits_the_model() {
     ];
 
     for (config, beat) in cases {
-        assert_eq!((config.beat, config.stall), (Some(ms(beat)), Some(ms(1_000))), "{config:?}");
+        assert_eq!((config.beat, config.stall), (Some(ms(beat)), Some(ms(2 * beat))), "{config:?}");
+        assert_eq!(config, Config::new(config.id, config.model, config.levels.clone()));
 
         let mut lab = Lab::new();
         for (id, peer) in [(NodeId(1), NodeId(2)), (NodeId(2), NodeId(1))] {
@@ -135,6 +136,48 @@ fn a_level_that_healthy_peers_always_reach_does_not_decide_the_beat() {
 fn a_given_beat_is_kept_even_if_it_does_not_fit() {
     let config: Config<AnyModel> = from_value(monitor("beat", json!("5s"))).unwrap();
     assert_eq!(config.beat, Some(Duration::from_secs(5)));
+}
+
+#[test]
+fn an_omitted_setting_follows_those_that_it_depends_on() {
+    let read = |field, value| from_value::<Config<AnyModel>>(monitor(field, value)).unwrap();
+    assert_eq!(read("beat", json!("200ms")).stall, Some(Duration::from_millis(400)));
+    assert_eq!(read("beat", json!("24h")).stall, Some(Duration::from_hours(24)));
+    assert_eq!(read("peers_reserved", json!(1_000_000)).peers_max, 1_000_000);
+}
+
+#[test]
+fn an_empty_value_is_an_error() {
+    for empty in [Value::Null, json!("")] {
+        for field in ["beat", "stall", "unlearned"] {
+            rejects::<Config<AnyModel>>(monitor(field, empty.clone()), "expected \"off\"");
+        }
+        for field in ["id", "model", "levels", "batch", "peers_max", "peers_reserved", "fires_max"] {
+            rejects::<Config<AnyModel>>(monitor(field, empty.clone()), "expected");
+        }
+
+        let chen = json!({"samples": 9, "interval": "1s", "margin": "1s", "shift": empty});
+        rejects::<Chen>(chen, "expected a duration");
+        rejects::<AnyModel>(json!({"timeout": "3s", "chen": empty}), "expected");
+    }
+}
+
+#[test]
+fn a_level_is_a_number_or_off() {
+    for (value, level) in [(json!(1), Some(1)), (json!("1"), Some(1)), (json!("off"), None)] {
+        let config: Config<AnyModel> = from_value(monitor("unlearned", value)).unwrap();
+        assert_eq!(config.unlearned, level);
+    }
+    for value in [json!(-1), json!(256), json!(0.5), json!("first")] {
+        rejects::<Config<AnyModel>>(monitor("unlearned", value), "the number of a level");
+    }
+}
+
+#[test]
+fn a_file_names_exactly_one_model() {
+    let chen = json!({"samples": 9, "interval": "1s", "margin": "1s"});
+    rejects::<AnyModel>(json!({}), "only key is the name of a model");
+    rejects::<AnyModel>(json!({"timeout": "3s", "chen": chen}), "only key is the name of a model");
 }
 
 #[test]
@@ -177,7 +220,7 @@ fn monitor_starts(change: impl FnOnce(&mut Config<Normal>)) -> bool {
 }
 
 fn learns(model: impl Into<AnyModel>, interval: Duration) -> bool {
-    let mut peer = Detector::new(model.into());
+    let mut peer = Detector::new(model.into(), Time::ZERO);
     peer.heartbeat(Time::ZERO);
     peer.heartbeat(Time::ZERO + interval);
     peer.counts().dropped == 0

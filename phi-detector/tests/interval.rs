@@ -3,7 +3,7 @@
 use core::time::Duration;
 
 use quorate_phi_detector::{
-    Detector, Lab, NodeId, Stamp, Threshold, Time,
+    Beat, Detector, Lab, NodeId, Stamp, Threshold, Time,
     model::{Normal, compatible::Akka},
     monitor::{Command, Config, Duty, Monitor},
 };
@@ -23,7 +23,7 @@ fn an_interval_of_a_second_gives_the_model_of_akka() {
 #[test]
 fn three_lost_heartbeats_are_tolerated_at_every_scale() {
     for interval in [Duration::from_micros(1), Duration::from_millis(37), SECOND, SECOND * 4 * 3600] {
-        let mut peer = Detector::for_interval(interval).unwrap();
+        let mut peer = Detector::for_interval(interval, Time::ZERO).unwrap();
         let mut now = Time::ZERO;
         for beats in 1..=200 {
             now += interval;
@@ -41,7 +41,7 @@ fn three_lost_heartbeats_are_tolerated_at_every_scale() {
 #[test]
 fn intervals_out_of_range_are_named_in_the_error() {
     for interval in [Duration::ZERO, Duration::from_nanos(999), SECOND * 4 * 3600 + SECOND, Duration::MAX] {
-        let error = Detector::for_interval(interval).unwrap_err();
+        let error = Detector::for_interval(interval, Time::ZERO).unwrap_err();
         assert_eq!(error.interval, interval);
         assert_eq!(Config::for_interval(NodeId(1), interval).unwrap_err().interval, interval);
         assert!(error.to_string().ends_with(&format!("not {interval:?}")), "{error}");
@@ -52,10 +52,8 @@ fn intervals_out_of_range_are_named_in_the_error() {
 pub(crate) fn availability_ends_when_phi_reaches_the_threshold() {
     // Below 0.3, the deadline is before the expected heartbeat.
     for phi in [0.01, 0.3, 0.31, 0.5, 3.0, 8.0, 100.0] {
-        let mut peer = Detector::for_interval(SECOND).unwrap();
+        let mut peer = Detector::for_interval(SECOND, Time::ZERO).unwrap();
         let threshold = Threshold::new(phi).unwrap();
-        assert!(peer.is_available(Time::MAX, &threshold), "φ is 0 before the first heartbeat");
-        peer.excuse(Time::ZERO);
         let deadline = peer.deadline(&threshold).unwrap();
         let before = Time::from_nanos(deadline.as_nanos() - 1);
         assert!(peer.is_available(before, &threshold) && peer.phi(before) < phi);
@@ -84,12 +82,26 @@ fn monitors_for_an_interval_suspect_only_a_crashed_peer() {
 }
 
 #[test]
+pub(crate) fn default_monitors_with_the_same_model_trust_each_other() {
+    let model = Normal::for_interval(SECOND / 10).unwrap();
+    let mut lab: Lab<Monitor<Normal>> = Lab::new();
+    for (id, peer) in [(NodeId(1), NodeId(2)), (NodeId(2), NodeId(1))] {
+        lab.start(id, Config::new(id, model, vec![Threshold::default()])).unwrap();
+        lab.submit(id, Command::Watch { peer, duty: Duty::Both });
+    }
+
+    lab.run(60 * SECOND);
+    assert_eq!(lab.node(NodeId(1)).unwrap().counts().reached, 0);
+}
+
+#[test]
 fn an_excuse_neither_counts_as_a_heartbeat_nor_erases_one() {
-    let mut peer = Detector::for_interval(SECOND).unwrap();
+    let mut peer = Detector::for_interval(SECOND, Time::ZERO).unwrap();
     peer.excuse(Time::ZERO);
     assert!(!peer.has_heartbeat());
 
-    peer.stamped(Time::ZERO + SECOND, Stamp { generation: 1, sequence: 1 });
+    let beat = peer.stamped(Time::ZERO + SECOND, Stamp { generation: 1, sequence: 1 });
+    assert_eq!(beat, Beat::First);
     peer.excuse(Time::ZERO + 2 * SECOND);
     assert!(peer.has_heartbeat());
 }

@@ -11,5 +11,4 @@ mod pauses;
 mod properties;
 mod recovery;
 mod reference_values;
-mod requirements;
 mod tails;

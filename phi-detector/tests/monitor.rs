@@ -63,7 +63,7 @@ fn debug_shows_no_samples() {
         lab.submit(node, Command::Watch { peer, duty: Duty::Both });
     }
     lab.run(ms(1));
-    for text in [format!("{:?}", lab.node(node).unwrap()), format!("{:?}", Detector::new(model))] {
+    for text in [format!("{:?}", lab.node(node).unwrap()), format!("{:?}", Detector::new(model, lab.now()))] {
         assert!(text.len() < 1_500, "{} bytes: {text:.300}", text.len());
     }
 }

@@ -19,7 +19,7 @@ const BLOCK: usize = 32;
 /// assert_eq!(left.compare(&right), Causality::Concurrent);
 /// left.merge(&right);
 /// assert_eq!(left.counters(), &[1, 0, 1]);
-/// # Ok::<(), quorate_vclock::SlotError>(())
+/// # Ok::<(), quorate_vclock::error::SlotError>(())
 /// ```
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
 pub struct DenseClock<const N: usize>([u64; N]);

@@ -11,7 +11,7 @@ use alloc::vec::Vec;
 use core::{cmp::Ordering, fmt};
 
 use self::entry::Entry;
-pub use self::write::{Amnesia, UpdateError};
+pub use self::write::{DataLoss, UpdateError};
 use crate::{Dot, VClock, text::Name};
 
 /// A dotted version vector set: the concurrent values (siblings) of one key in a Dynamo-style store (Preguiça
@@ -46,7 +46,7 @@ use crate::{Dot, VClock, text::Name};
 ///
 /// cart.update(&read, "s", "milk and bread")?; // has read milk, but not eggs
 /// assert_eq!(cart.values().collect::<Vec<_>>(), [&"eggs", &"milk and bread"]);
-/// # Ok::<(), quorate_vclock::UpdateError<&str>>(())
+/// # Ok::<(), quorate_vclock::error::UpdateError<&str>>(())
 /// ```
 ///
 /// # Actors are replicas
@@ -57,7 +57,7 @@ use crate::{Dot, VClock, text::Name};
 /// increment the epoch.
 ///
 /// [`update`](Self::update) detects a lost state if the context names more writes of the replica than it
-/// stores ([`UpdateError::Amnesia`]); [`remembers`](Self::remembers) checks the same for siblings from other
+/// stores ([`UpdateError::DataLoss`]); [`remembers`](Self::remembers) checks the same for siblings from other
 /// replicas. A write with an empty context cannot be checked. So if a replica may have lost data, it must use
 /// a new epoch for each key that it does not find.
 ///
@@ -106,7 +106,7 @@ impl<A, V> Siblings<A, V> {
     ///
     /// key.update(&read, "server", "final")?; // overwrites what was read
     /// assert!(key.values().eq([&"final"]));
-    /// # Ok::<(), quorate_vclock::UpdateError<&str>>(())
+    /// # Ok::<(), quorate_vclock::error::UpdateError<&str>>(())
     /// ```
     pub fn context(&self) -> VClock<A>
     where
@@ -129,7 +129,7 @@ impl<A, V> Siblings<A, V> {
     /// key.update(&VClock::new(), "b", "tea")?;
     /// key.update(&VClock::new(), "a", "coffee")?; // a concurrent write
     /// assert!(key.values().eq([&"coffee", &"tea"]));
-    /// # Ok::<(), quorate_vclock::UpdateError<&str>>(())
+    /// # Ok::<(), quorate_vclock::error::UpdateError<&str>>(())
     /// ```
     pub fn values(&self) -> impl Iterator<Item = &V> {
         self.entries.iter().flat_map(|entry| &entry.values)

@@ -8,7 +8,8 @@ use std::{alloc::System, hint::black_box, process::ExitCode};
 use quorate_machine::Rng;
 use quorate_sim::harness::{run_tests, test};
 use quorate_vclock::{
-    CausalContext, CausalMessage, Dot, Siblings, VClock,
+    CausalContext, Dot, Siblings, VClock,
+    delivery::CausalMessage,
     itc::{self, Stamp},
     shiviz::Log,
     wire::{Actor, Limits, Wire},
@@ -46,7 +47,7 @@ fn clocks_of_known_actors_reserve_nothing() {
         held.increment(7)?;
         held.merge(&right);
         held.meet(&left);
-        held.observe_next(held.next_dot(9)?).map_err(|_| quorate_vclock::Overflow)
+        held.next_dot(9).map(|dot| held.observe(dot))
     });
     assert_eq!(reserved, 0);
 }

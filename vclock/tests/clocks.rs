@@ -4,10 +4,11 @@
 mod checks;
 mod properties;
 
-use std::collections::BTreeSet;
+use std::cmp::Ordering;
 
 use quorate_vclock::{
-    Causality, DenseClock, Dot, DotRange, Gap, Overflow, SlotError, VClock, frontier, sort_causally,
+    Causality, DenseClock, Dot, DotRange, VClock,
+    error::{Overflow, SlotError},
 };
 
 use crate::common::hash;
@@ -23,7 +24,7 @@ fn textbook_examples_compare_as_expected() {
         (clock(&[]), clock(&[]), Causality::Equal),
     ] {
         assert_eq!(left.compare(&right), expected);
-        assert_eq!(right.compare(&left), expected.reversed());
+        assert_eq!(right.partial_cmp(&left), expected.ordering().map(Ordering::reverse));
     }
 }
 
@@ -60,24 +61,13 @@ fn the_last_counter_overflows_and_changes_nothing() {
     let mut clock = VClock::from([("a", u64::MAX)]);
     assert_eq!(clock.increment("a"), Err(Overflow));
     assert_eq!(clock.next_dot("a"), Err(Overflow));
-    assert_eq!(
-        clock.observe_next(Dot::new("a", u64::MAX).expect("not 0")),
-        Err(Gap { expected: u64::MAX, got: u64::MAX })
-    );
     assert_eq!(clock, VClock::from([("a", u64::MAX)]));
     assert_eq!(DotRange::new("a", 1, u64::MAX).map(|range| range.len()), Some(u64::MAX));
 }
 
-/// An event out of order does not imply that all earlier ones were seen.
 #[test]
-fn a_gap_is_an_error_and_changes_nothing() {
-    let mut clock = VClock::from([("a", 1)]);
-    for got in [1, 3, 5] {
-        let dot = Dot::new("a", got).expect("not 0");
-        assert_eq!(clock.observe_next(dot), Err(Gap { expected: 2, got }));
-    }
-    assert_eq!(clock, VClock::from([("a", 1)]));
-    assert_eq!(clock.observe_next(Dot::new("a", 2).expect("not 0")), Ok(()));
+fn observing_says_whether_an_event_is_new() {
+    let mut clock = VClock::from([("a", 2)]);
     assert!(!clock.observe(Dot::new("a", 2).expect("not 0")));
     assert!(clock.observe(Dot::new("b", 9).expect("not 0")));
     assert_eq!(clock, VClock::from([("a", 2), ("b", 9)]));
@@ -91,62 +81,11 @@ fn zero_is_no_event_and_ranges_are_not_empty() {
     assert_eq!(range.dots().map(|dot| dot.to_string()).collect::<Vec<_>>(), ["a:2", "a:3", "a:4"]);
 }
 
-/// The dropped actor continues under its name. Its next event looks old, which only `Pruned` can detect.
 #[test]
-fn pruning_is_unsafe_and_returns_the_dropped_entries() {
-    let whole = VClock::from([("a", 7), ("b", 3), ("c", 5)]);
-    let mut pruned = whole.clone();
-    let dropped = pruned.truncate_lossy(2, |dot| dot.counter);
-    assert_eq!(pruned, VClock::from([("a", 7), ("c", 5)]));
-    assert_eq!(*dropped.dropped(), VClock::from([("b", 3)]));
-    let mut descendant = whole.clone();
-    descendant.increment("a").expect("far from the last counter");
-    let mut pruned_descendant = descendant.clone();
-    let _forgotten = pruned_descendant.truncate_lossy(2, |dot| dot.counter);
-    assert_eq!(whole.compare(&descendant), Causality::Before);
-    assert_eq!(whole.compare(&pruned_descendant), Causality::Concurrent, "a descendant looks concurrent");
-    let again = pruned.increment("b").expect("far from the last counter");
-    assert!(whole.contains(&again), "a new event looks old");
-    assert!(dropped.forgot(&again));
-    assert_eq!(["a", "b"].map(|actor| dropped.last_of(&actor).map(u64::from)), [None, Some(3)]);
-    assert!(!dropped.forgot(&Dot::new("b", 4).expect("not 0")));
-}
-
-/// Replicas that prune equal clocks drop the same entries, even if ranks are equal.
-#[test]
-fn pruning_breaks_ties_by_actor() {
-    let mut clock = VClock::from([("d", 1), ("b", 1), ("c", 1), ("a", 1)]);
-    let dropped = clock.truncate_lossy(2, |dot| dot.counter);
-    assert_eq!((clock, dropped.last_of(&"d").map(u64::from)), (VClock::from([("a", 1), ("b", 1)]), Some(1)));
-    let mut small = VClock::from([("a", 1)]);
-    assert!(small.truncate_lossy(1, |dot| dot.counter).dropped().is_empty());
-}
-
-#[test]
-fn the_frontier_is_the_maximal_antichain_of_every_three_small_clocks() {
-    let clocks = checks::small();
-    let mut kept = [0; 4];
-    for a in &clocks {
-        for b in &clocks {
-            for c in [&clocks[5], &clocks[22], &clocks[63]] {
-                let all = [a, b, c];
-                let maximal = |clock: &&VClock<u8>| !all.iter().any(|other| *other > *clock);
-                let expected: BTreeSet<_> = all.into_iter().filter(maximal).map(checks::function).collect();
-                let found: Vec<_> = frontier(all).into_iter().map(checks::function).collect();
-                assert_eq!(found.iter().cloned().collect::<BTreeSet<_>>(), expected);
-                assert_eq!(found.len(), expected.len(), "equal clocks once");
-                kept[found.len()] += 1;
-            }
-        }
-    }
-    assert!(kept[1..].iter().all(|times| *times > 0), "{kept:?}");
-}
-
-#[test]
-fn sorting_puts_no_clock_before_its_causes() {
+fn sorting_by_the_total_puts_no_clock_before_its_causes() {
     let mut clocks = checks::small();
     clocks.reverse();
-    sort_causally(&mut clocks, |clock| clock);
+    clocks.sort_by_key(VClock::total);
     for (at, earlier) in clocks.iter().enumerate() {
         assert!(!clocks[at..].iter().any(|later| later < earlier));
     }

@@ -3,8 +3,9 @@
 mod checks;
 
 use quorate_vclock::{
-    CausalBuffer, CausalMessage, Dot, MatrixClock, MemberError, NotRetired, NotStable, Overflow, Received,
-    VClock,
+    CausalBuffer, Dot, MatrixClock, VClock,
+    delivery::{CausalMessage, Received},
+    error::{MemberError, NotRetired, NotStable, Overflow},
 };
 
 fn message(actor: &str, counter: u64, after: &[(&str, u64)]) -> CausalMessage<String, ()> {
@@ -33,8 +34,8 @@ fn a_full_buffer_gives_the_message_back_and_changes_nothing() {
 #[test]
 fn invalid_and_duplicate_messages_are_ignored() {
     let mut buffer = CausalBuffer::new(10);
-    assert_eq!(buffer.receive(message("a", 1, &[("a", 1)]), drop), Ok(Received::Nonsense));
-    assert_eq!(buffer.receive(message("a", 1, &[("a", 7)]), drop), Ok(Received::Nonsense));
+    assert_eq!(buffer.receive(message("a", 1, &[("a", 1)]), drop), Ok(Received::Invalid));
+    assert_eq!(buffer.receive(message("a", 1, &[("a", 7)]), drop), Ok(Received::Invalid));
     assert_eq!(buffer.receive(message("b", 1, &[("a", 1)]), drop), Ok(Received::Waiting));
     assert_eq!(buffer.receive(message("b", 1, &[("a", 1)]), drop), Ok(Received::Duplicate));
     assert_eq!(buffer.receive(message("a", 1, &[]), drop), Ok(Received::Delivered(2)));

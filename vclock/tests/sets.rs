@@ -5,7 +5,7 @@ mod paper;
 mod properties;
 mod siblings;
 
-use quorate_vclock::{CausalContext, Dot, DotRange, Gap, Overflow, VClock};
+use quorate_vclock::{CausalContext, Dot, DotRange, VClock, error::Overflow};
 
 fn dot(actor: char, counter: u64) -> Dot<char> {
     Dot::new(actor, counter).expect("dots count from 1")
@@ -17,8 +17,7 @@ fn range(actor: char, first: u64, last: u64) -> DotRange<char> {
 
 #[test]
 fn a_context_does_not_contain_the_events_that_a_dot_skips() {
-    let mut clock = VClock::from([('a', 1)]);
-    assert_eq!(clock.observe_next(dot('a', 3)), Err(Gap { expected: 2, got: 3 }));
+    let clock = VClock::from([('a', 1)]);
     let mut context = CausalContext::from(clock);
     assert!(context.insert(dot('a', 3)));
     assert!(!context.contains(&dot('a', 2)));
@@ -42,7 +41,7 @@ fn a_context_accepts_the_highest_counters() {
     let mut context = CausalContext::from(VClock::from([('a', u64::MAX - 2)]));
     context.insert(dot('a', u64::MAX));
     assert_eq!(
-        context.exceptions().map(DotRange::cloned).collect::<Vec<_>>(),
+        context.gaps().map(DotRange::cloned).collect::<Vec<_>>(),
         [range('a', u64::MAX - 1, u64::MAX - 1)]
     );
     context.insert(dot('a', u64::MAX - 1));

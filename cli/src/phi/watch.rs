@@ -92,7 +92,7 @@ impl Observer {
     ) -> Result<Self, Problem> {
         let intervals = Intervals::new().ok_or_else(|| Problem::new("there is no histogram"))?;
         Ok(Self {
-            detector: Detector::new(model),
+            detector: Detector::new(model, Time::ZERO),
             calibration: Calibration::new(&thresholds).map_err(Problem::new)?,
             thresholds,
             reached: 0,
@@ -155,6 +155,11 @@ impl Observer {
 
     /// The time and the kind of the next report.
     fn next_timer(&self) -> Option<(Time, Timer)> {
+        // The clock of a trace has any origin, so the observation begins with the first heartbeat.
+        if !self.detector.has_heartbeat() {
+            return None;
+        }
+
         let next_threshold = self.thresholds.get(self.reached);
         let crossing = next_threshold.and_then(|threshold| self.detector.deadline(threshold));
         let crossing = crossing.map(|due| (due, Timer::Threshold));
@@ -180,7 +185,7 @@ impl Observer {
     /// Processes a heartbeat that arrives now.
     pub(super) fn heartbeat(&mut self, at: Time, stamp: Option<Stamp>, emit: &mut dyn FnMut(Event)) {
         let silence = self.silence();
-        let last = self.detector.last();
+        let last = self.detector.last_heartbeat();
         self.plot_silence();
         let beat = match stamp {
             // A heartbeat after a crash does not count as late, so it bypasses the calibration.
@@ -251,15 +256,14 @@ impl Observer {
     /// Restarts the measurement of the silence at `at`, because this process was paused until then.
     pub(super) fn excuse(&mut self, at: Time) {
         self.now = self.now.max(at);
-        // An excuse would make the first heartbeat look like a later one.
-        if self.started_at.is_some() {
-            self.detector.excuse(self.now);
-        }
+        self.detector.excuse(self.now);
     }
 
     /// Adds the rise of φ during the silence to the curve.
     fn plot_silence(&mut self) {
-        let (Some(last), Some(started_at)) = (self.detector.last(), self.started_at) else { return };
+        let (Some(last), Some(started_at)) = (self.detector.last_heartbeat(), self.started_at) else {
+            return;
+        };
         let silence = self.silence();
         for point in 1..=POINTS_PER_SILENCE {
             let at = last + silence * point / POINTS_PER_SILENCE;
@@ -271,7 +275,7 @@ impl Observer {
     }
 
     fn silence(&self) -> Duration {
-        self.detector.last().map_or(Duration::ZERO, |last| self.now.since(last))
+        self.detector.last_heartbeat().map_or(Duration::ZERO, |last| self.now.since(last))
     }
 
     /// Ends the observation.
@@ -308,6 +312,9 @@ impl Observer {
     }
 
     pub(super) fn phi(&self) -> f64 {
+        if !self.detector.has_heartbeat() {
+            return 0.0;
+        }
         self.to_reported_unit(self.detector.phi(self.now))
     }
 }

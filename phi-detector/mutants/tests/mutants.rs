@@ -19,7 +19,6 @@ mod models {
     pub(crate) mod pauses;
     pub(crate) mod recovery;
     pub(crate) mod reference_values;
-    pub(crate) mod requirements;
     pub(crate) mod tails;
 }
 

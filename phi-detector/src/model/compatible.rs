@@ -29,7 +29,7 @@ use crate::{
 /// use std::time::Duration;
 ///
 /// let settings = Akka::default();
-/// let mut peer = Detector::new(settings.model()?);
+/// let mut peer = Detector::new(settings.model()?, Time::ZERO);
 /// let threshold = settings.threshold()?;
 /// assert!((threshold.phi() - 7.06241).abs() < 1e-5);
 ///

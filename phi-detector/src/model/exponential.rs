@@ -23,9 +23,9 @@ use crate::{
 /// use quorate_phi_detector::{Detector, Threshold, Time, memory::Window, model::Exponential};
 ///
 /// let model = Exponential::new(Window::new(1000, Duration::from_secs(10))?, Duration::from_secs(2))?;
-/// let mut peer = Detector::new(model);
+/// let mut peer = Detector::new(model, Time::ZERO);
 /// peer.heartbeat(Time::ZERO);
-/// let at = peer.deadline(&Threshold::new(8.0)?).expect("there was a heartbeat");
+/// let at = peer.deadline(&Threshold::new(8.0)?).expect("the time does not overflow");
 /// assert_eq!(at.as_nanos(), 36_841_361_488); // 2 s · 8 · ln 10
 /// # Ok::<(), Box<dyn std::error::Error>>(())
 /// ```
@@ -122,7 +122,7 @@ impl<H: Memory> Model for Exponential<H> {
         decades(silence, rate(self.mean(stats)))
     }
 
-    fn horizon(&self, stats: &H::Stats, threshold: &Threshold) -> u64 {
+    fn timeout(&self, stats: &H::Stats, threshold: &Threshold) -> u64 {
         let mean = self.mean(stats);
         let rate = rate(mean);
         least(mean * threshold.nats(), |silence| decades(silence, rate) >= threshold.phi())

@@ -19,30 +19,30 @@ pub(super) struct Check {
 }
 
 impl Check {
-    /// Divides the margin between the expected heartbeat and the first level, which is at `horizon`. At most
+    /// Divides the margin between the expected heartbeat and the first level, which is at `timeout`. At most
     /// half of it passes before the check, and at least a quarter remains for a driver that wakes late.
     #[inline]
-    pub(super) fn new<M: Model>(model: &M, stats: &M::Stats, horizon: u64, stall: u64) -> Self {
-        let expected = expected_interval(model, stats, horizon);
-        let margin = horizon - expected;
+    pub(super) fn new<M: Model>(model: &M, stats: &M::Stats, timeout: u64, stall: u64) -> Self {
+        let expected = expected_interval(model, stats, timeout);
+        let margin = timeout - expected;
         Self { overdue: expected + (margin / 2).min(stall / 4), reading: (margin / 4).min(stall) }
     }
 }
 
-/// The silence at which the next heartbeat is expected. It is at most `horizon`, that of the first level.
+/// The silence at which the next heartbeat is expected. It is at most `timeout`, that of the first level.
 #[inline]
-fn expected_interval<M: Model>(model: &M, stats: &M::Stats, horizon: u64) -> u64 {
+fn expected_interval<M: Model>(model: &M, stats: &M::Stats, timeout: u64) -> u64 {
     #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "saturation is intended")]
     let expected = model.expected(stats) as u64;
     // A fixed timeout knows no interval and has no margin. Assume that it tolerates a lost heartbeat.
-    if horizon.saturating_sub(expected) < grain(horizon) { horizon / 2 } else { expected }
+    if timeout.saturating_sub(expected) < grain(timeout) { timeout / 2 } else { expected }
 }
 
 /// The interval that the model expects before it has learned any.
 pub(super) fn initial_interval<M: Model>(config: &Config<M>) -> u64 {
     let stats = config.model.start(&mut vec![0; config.model.slots()]);
-    let horizon = config.levels.first().map_or(0, |level| config.model.horizon(&stats, level));
-    expected_interval(&config.model, &stats, horizon)
+    let timeout = config.levels.first().map_or(0, |level| config.model.timeout(&stats, level));
+    expected_interval(&config.model, &stats, timeout)
 }
 
 impl<M: Model> Monitor<M> {
@@ -63,8 +63,8 @@ impl<M: Model> Monitor<M> {
             return self.clock.after_grace(peer.due);
         }
 
-        let horizon = peer.due.saturating_sub(peer.last);
-        let check = Check::new(&self.config.model, &peer.stats, horizon, self.stall);
+        let timeout = peer.due.saturating_sub(peer.last);
+        let check = Check::new(&self.config.model, &peer.stats, timeout, self.stall);
 
         // Heartbeats may have been lost during a pause, so the next one has a whole interval to arrive.
         let overdue_after_pause = self.clock.resumed().saturating_add(check.overdue);

@@ -4,6 +4,7 @@ use core::time::Duration;
 use quorate_machine::NodeId;
 use thiserror::Error;
 
+use super::default_beat;
 use crate::{
     Model, Threshold,
     model::{IntervalError, Normal},
@@ -46,10 +47,10 @@ pub struct Config<M> {
     pub batch: usize,
     /// How late a step may be before the monitor assumes a [local pause](super#local-pauses). Its clock
     /// then omits the delay, and it reports no level for this time, which allows it to read the backlog.
-    /// `None` disables pause detection. Choose it well above the delays of a busy scheduler; twice the
-    /// interval between heartbeats is usual. If it is longer than the time to the first level, a crash
+    /// `None` disables pause detection. Choose it well above the delays of a busy scheduler. The default is
+    /// twice the interval between heartbeats. If it is longer than the time to the first level, a crash
     /// directly after a pause is detected later than usual. A caller that knows of its pauses can report them
-    /// with [`Command::Paused`](super::Command::Paused) instead.
+    /// with [`Command::Paused`](super::Command::Paused).
     ///
     /// An overdue peer is checked halfway between the expected heartbeat and the first level, or a quarter of
     /// `stall` after that heartbeat if this is sooner. For a [`Timeout`](crate::model::Timeout) with a first
@@ -99,22 +100,9 @@ impl<M> Config<M> {
     /// The maximum of `beat` and `stall`.
     pub const SPAN_MAX: Duration = Duration::from_hours(24);
 
-    /// The default settings: a heartbeat per second in batches of 64, and a node counts as paused if a step
-    /// is a second late. If the model expects another interval, set `beat` and `stall` too, or use
-    /// [`Config::for_interval`].
-    pub const fn new(id: NodeId, model: M, levels: Vec<Threshold>) -> Self {
-        Self {
-            id,
-            model,
-            levels,
-            beat: Some(Duration::from_secs(1)),
-            batch: 64,
-            stall: Some(Duration::from_secs(1)),
-            unlearned: None,
-            peers_max: 1 << 17,
-            peers_reserved: 0,
-            fires_max: 256,
-        }
+    /// The default of `stall` for this interval between heartbeats.
+    pub(crate) fn stall_for(beat: Duration) -> Duration {
+        beat.saturating_mul(2).min(Self::SPAN_MAX)
     }
 }
 
@@ -140,11 +128,33 @@ impl Config<Normal> {
     pub fn for_interval(id: NodeId, interval: Duration) -> Result<Self, IntervalError> {
         let model = Normal::for_interval(interval)?;
         let defaults = Self::new(id, model, vec![Threshold::default()]);
-        Ok(Self { beat: Some(interval), stall: Some(2 * interval), ..defaults })
+        Ok(Self { beat: Some(interval), stall: Some(Self::stall_for(interval)), ..defaults })
     }
 }
 
 impl<M: Model> Config<M> {
+    /// The default settings for this model and these levels.
+    ///
+    /// `beat` is one second, unless a punctual peer would then reach the first level, or
+    /// [`Chen`](crate::model::Chen) would expect each heartbeat ever later. In those cases it is the interval that
+    /// the model expects, or for a [`Timeout`](crate::model::Timeout) a third of the time to the first level.
+    /// `stall` is twice `beat`.
+    pub fn new(id: NodeId, model: M, levels: Vec<Threshold>) -> Self {
+        let beat = default_beat::fitting(&model, &levels);
+        Self {
+            id,
+            model,
+            levels,
+            beat: Some(beat),
+            batch: 64,
+            stall: Some(Self::stall_for(beat)),
+            unlearned: None,
+            peers_max: 1 << 17,
+            peers_reserved: 0,
+            fires_max: 256,
+        }
+    }
+
     pub(crate) fn check(&self) -> Result<(), ConfigError> {
         let levels = self.levels.len();
         if levels == 0 || levels > Self::LEVELS_MAX {

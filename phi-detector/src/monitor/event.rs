@@ -35,16 +35,15 @@ pub enum Command {
     /// The other models learn every interval. After a burst of messages, they may therefore suspect a peer whose
     /// heartbeats are punctual. If you report such traffic, use `Chen` or
     /// [`Normal::for_interval`](crate::model::Normal::for_interval).
-    #[doc(alias = "heartbeat")]
-    Heard {
+    Heartbeat {
         /// The peer.
         peer: NodeId,
         /// The stamp of the heartbeat, if it has one. It is trusted: if the peer has not sent this stamp yet,
         /// its real heartbeats are ignored until they pass it.
         stamp: Option<Stamp>,
     },
-    /// The whole node was paused until now and received nothing. Do not use it with
-    /// [`stall`](super::Config::stall), which detects pauses automatically; the pause would count twice.
+    /// The whole node was paused until now and received nothing. The part of the pause that the monitor has
+    /// [detected itself](super::Config::stall) counts only once.
     Paused {
         /// The length of the pause.
         span: Duration,
@@ -58,18 +57,18 @@ pub enum Duty {
     #[default]
     Both,
     /// Only expect heartbeats from it.
-    Hear,
+    Listen,
     /// Only send heartbeats to it.
-    Beat,
+    Send,
 }
 
 impl Duty {
     pub(super) const fn expects_heartbeats(self) -> bool {
-        matches!(self, Self::Both | Self::Hear)
+        matches!(self, Self::Both | Self::Listen)
     }
 
     pub(super) const fn beats(self) -> bool {
-        matches!(self, Self::Both | Self::Beat)
+        matches!(self, Self::Both | Self::Send)
     }
 }
 
@@ -161,7 +160,7 @@ pub enum Refusal {
     },
     /// The monitor only sends heartbeats to this peer and expects none.
     #[error("no heartbeats are expected from {peer}")]
-    NotHeard {
+    NotListening {
         /// The peer.
         peer: NodeId,
     },

@@ -24,8 +24,8 @@ impl<S: Copy> Basis<S> {
 
     /// The instant of the first level.
     fn due<M: Model<Stats = S>>(&self, config: &Config<M>) -> u64 {
-        let horizon = config.levels.first().map_or(0, |level| config.model.horizon(&self.stats, level));
-        self.last.saturating_add(horizon)
+        let timeout = config.levels.first().map_or(0, |level| config.model.timeout(&self.stats, level));
+        self.last.saturating_add(timeout)
     }
 }
 

@@ -82,19 +82,19 @@ impl<S> Peer<S> {
         }
 
         let Some(level) = config.levels.get(usize::from(self.level)) else { return };
-        let horizon = config.model.horizon(&self.stats, level);
-        self.due = self.last.saturating_add(horizon);
+        let timeout = config.model.timeout(&self.stats, level);
+        self.due = self.last.saturating_add(timeout);
         if self.level > 0 || self.due == NEVER || config.stall.is_none() {
             return;
         }
         // Without a heartbeat nothing says that the peer is punctual, and a wait within `stall` hides no
         // pause.
-        if !self.was_heard() && horizon <= stall {
+        if !self.was_heard() && timeout <= stall {
             return;
         }
 
-        let check = Check::new(&config.model, &self.stats, horizon, stall);
-        self.check_lead = u32::try_from((horizon - check.overdue) / MICROSECOND).unwrap_or(u32::MAX);
+        let check = Check::new(&config.model, &self.stats, timeout, stall);
+        self.check_lead = u32::try_from((timeout - check.overdue) / MICROSECOND).unwrap_or(u32::MAX);
     }
 
     pub(super) const fn awaits_check(&self) -> bool {

@@ -82,10 +82,11 @@ impl<M: Model> Monitor<M> {
         }
 
         // A deadline before the latest step counts from that step.
-        let late = now.since(due.max(self.clock.seen()));
+        let late_since = due.max(self.clock.seen());
+        let late = now.since(late_since);
         let stall = Duration::from_nanos(self.stall);
         if late > stall {
-            self.clock.pause(now, late, stall);
+            self.clock.detect_pause(late_since, now, stall);
             self.counts.stalls += 1;
             out.emit(Event::Stalled { late });
             return;

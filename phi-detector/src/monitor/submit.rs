@@ -15,7 +15,7 @@ impl<M: Model> Monitor<M> {
         let done = match command {
             Command::Watch { peer, duty } => self.watch(now, peer, duty),
             Command::Forget { peer } => self.forget(peer),
-            Command::Heard { peer, stamp } => self.on_heartbeat(peer, stamp, out),
+            Command::Heartbeat { peer, stamp } => self.on_heartbeat(peer, stamp, out),
             Command::Paused { span } => self.paused(now, span),
         };
         out.emit(match done {
@@ -82,13 +82,14 @@ impl<M: Model> Monitor<M> {
 
     fn paused(&mut self, now: Time, span: Duration) -> Result<(), Refusal> {
         let max = self.clock.awake(now);
-        if span > max {
+        let undetected = self.clock.undetected(now, span);
+        if undetected > max {
             return Err(Refusal::TooLong { span, max });
         }
 
         // The backlog of a short pause takes only a short time to read.
         let grace = self.config.stall.map_or(Duration::ZERO, |stall| stall.min(span));
-        self.clock.pause(now, span, grace);
+        self.clock.pause(now, undetected, grace);
         Ok(())
     }
 }

@@ -45,7 +45,7 @@ impl<M: Model> Monitor<M> {
         let Some(id) = self.peers.id(number) else { return };
         let Some((peer, _)) = self.peers.get_mut(number) else { return };
         let Some(threshold) = self.config.levels.get(usize::from(peer.level)) else { return };
-        let silence = Duration::from_nanos(self.config.model.horizon(&peer.stats, threshold));
+        let silence = Duration::from_nanos(self.config.model.timeout(&peer.stats, threshold));
         out.emit(Event::Reached { peer: id, level: peer.level, silence });
         self.counts.reached += 1;
 

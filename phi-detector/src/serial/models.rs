@@ -7,6 +7,7 @@ use core::{error::Error, time::Duration};
 use quorate_machine::settings::{FileDuration, duration};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error as _};
 
+use super::present;
 use crate::{
     Threshold,
     memory::{Beyond, Decay, Memory, Window},
@@ -194,11 +195,25 @@ struct ChenForm {
     interval: Duration,
     #[serde(deserialize_with = "duration")]
     margin: Duration,
+    #[serde(default, deserialize_with = "read_shift", serialize_with = "write_shift")]
     shift: Option<FileDuration>,
     #[serde(default)]
     two_windows: bool,
     #[serde(default)]
     unnumbered: bool,
+}
+
+/// Binary formats have an `Option`. In a file, an empty value is an error.
+fn read_shift<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<FileDuration>, D::Error> {
+    if deserializer.is_human_readable() { present(deserializer) } else { Option::deserialize(deserializer) }
+}
+
+#[expect(clippy::ref_option, reason = "serde passes a reference to the field")]
+fn write_shift<S: Serializer>(shift: &Option<FileDuration>, serializer: S) -> Result<S::Ok, S::Error> {
+    match shift {
+        Some(shift) if serializer.is_human_readable() => shift.serialize(serializer),
+        Some(_) | None => shift.serialize(serializer),
+    }
 }
 
 impl Form<Chen> for ChenForm {

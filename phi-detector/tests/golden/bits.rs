@@ -1,4 +1,4 @@
-//! The exact bits of φ and of horizons, which must never change.
+//! The exact bits of φ and of timeouts, which must never change.
 
 use std::{fmt::Write as _, fs, path::Path};
 
@@ -7,7 +7,7 @@ use quorate_phi_detector::Threshold;
 
 use super::kinds::{Peer, Trace, all};
 
-/// For each model, trace and number of heartbeats: φ after some silences, and some horizons.
+/// For each model, trace and number of heartbeats: φ after some silences, and some timeouts.
 fn text() -> String {
     const LENGTHS: [usize; 3] = [1, 300, 1_500];
     const SILENCES: [u64; 5] = [50_000_000, 130_000_000, 777_777_777, 10_000_000_000, 86_400_000_000_000];
@@ -23,8 +23,8 @@ fn text() -> String {
                     continue;
                 }
                 let phis = SILENCES.map(|silence| format!("{:016x}", peer.phi(silence).to_bits()));
-                let horizons = levels.map(|level| peer.horizon(&level).to_string());
-                writeln!(text, "{name}; {trace:?}; {nth}; {}; {}", phis.join(" "), horizons.join(" "))
+                let timeouts = levels.map(|level| peer.timeout(&level).to_string());
+                writeln!(text, "{name}; {trace:?}; {nth}; {}; {}", phis.join(" "), timeouts.join(" "))
                     .unwrap();
             }
         }

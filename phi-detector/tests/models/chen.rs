@@ -117,8 +117,8 @@ pub(crate) fn lost_heartbeats_are_no_lateness() {
     for missed in [0, 3, 1, 0, 1_000_000, 7, u32::MAX] {
         let interval = Trace::INTERVAL * (u64::from(missed) + 1);
         model.observe(&mut stats, &mut ring, Sample { interval, missed });
-        let horizon = model.horizon(&stats, &Threshold::new(3.0).unwrap());
-        assert_eq!(horizon, 130_000_000, "after {missed} lost ones the horizon is {horizon}");
+        let timeout = model.timeout(&stats, &Threshold::new(3.0).unwrap());
+        assert_eq!(timeout, 130_000_000, "after {missed} lost ones the timeout is {timeout}");
     }
 
     // Without numbers, the model derives the same from the arrival times.
@@ -158,7 +158,7 @@ pub(crate) fn the_later_of_two_windows_counts() {
 /// A detector with this margin in seconds that has received 1,000 heartbeats, one per second and each on
 /// time.
 fn after_steady_heartbeats(margin: u64) -> Detector<Chen> {
-    let mut peer = Detector::new(Chen::new(100, ms(1_000), ms(1_000 * margin)).expect("a model"));
+    let mut peer = Detector::new(Chen::new(100, ms(1_000), ms(1_000 * margin)).expect("a model"), Time::ZERO);
     for second in 1..=1_000 {
         receive(&mut peer, second, second);
     }
@@ -220,20 +220,20 @@ pub(crate) fn a_resumed_sender_is_trusted_from_its_second_heartbeat() {
     }
 }
 
-/// A backlog of centuries cancels against a threshold that is as large, and must not cost the horizon its
+/// A backlog of centuries cancels against a threshold that is as large, and must not cost the timeout its
 /// precision.
 #[test]
-fn horizons_stay_exact_after_any_backlog() {
+fn timeouts_stay_exact_after_any_backlog() {
     let model = Chen::new(8, ms(100), ms(10_000_000)).unwrap();
     let threshold = Threshold::new(1e6).unwrap();
     let mut ring = vec![0; model.slots()];
     for short in 0..100 {
         let mut stats = model.start(&mut ring);
         model.observe(&mut stats, &mut ring, Sample { interval: 10_u64.pow(19) - short * 777, missed: 0 });
-        let horizon = model.horizon(&stats, &threshold);
-        let before = quorate_phi_detector::grain::coarse(horizon.saturating_sub(1));
-        assert!(model.phi(&stats, horizon) >= 1e6, "the horizon {horizon} is not exact");
-        assert!(model.phi(&stats, before) < 1e6, "the horizon {horizon} is not exact");
+        let timeout = model.timeout(&stats, &threshold);
+        let before = quorate_phi_detector::grain::coarse(timeout.saturating_sub(1));
+        assert!(model.phi(&stats, timeout) >= 1e6, "the timeout {timeout} is not exact");
+        assert!(model.phi(&stats, before) < 1e6, "the timeout {timeout} is not exact");
     }
 }
 
@@ -277,7 +277,7 @@ pub(crate) fn a_queue_that_pauses_while_it_drains_does_not_delay_detection() {
 /// Delays vary by 60 ms. After a pause of 5 s, one falls just below the delay at which the sender resumed.
 #[test]
 fn jitter_within_the_margin_causes_no_suspicion_after_a_pause() {
-    let mut peer = Detector::new(Chen::new(1_000, ms(100), ms(80)).unwrap());
+    let mut peer = Detector::new(Chen::new(1_000, ms(100), ms(80)).unwrap(), Time::ZERO);
     let threshold = Threshold::new(1.0).unwrap();
     for sequence in 1..=2_500_u64 {
         let delay = match sequence {

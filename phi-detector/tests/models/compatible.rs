@@ -5,7 +5,7 @@ use std::{f64::consts::LN_10, time::Duration};
 
 use quorate_machine::Time;
 use quorate_phi_detector::{
-    Detector, Model, Threshold, gauss,
+    Detector, Model, Threshold,
     memory::{Memory as _, Window, WindowStats},
     model::{
         Normal,
@@ -26,7 +26,7 @@ fn near(what: &str, actual: f64, expected: f64, within: f64) {
 
 /// A detector that has received heartbeats at these times, in milliseconds.
 fn receiving<M: Model>(model: M, beats: &[u64]) -> Detector<M> {
-    let mut peer = Detector::new(model);
+    let mut peer = Detector::new(model, Time::ZERO);
     for &beat in beats {
         peer.heartbeat(at(beat));
     }
@@ -45,6 +45,12 @@ fn akka(settings: Akka) -> Normal {
     settings.model().expect("a model")
 }
 
+/// The φ of a heartbeat that is `y` standard deviations late.
+fn exact(y: f64) -> f64 {
+    let peer = receiving(akka(NO_PAUSE), &(0..=1_100).map(|beat| beat * 1_000).collect::<Vec<_>>());
+    peer.phi(at(1_100_000) + Duration::from_secs_f64(1.0 + y / 10.0))
+}
+
 /// φ by the logistic approximation.
 fn logistic(y: f64) -> f64 {
     let odds = (-y * (1.5976 + 0.070_566 * y * y)).exp();
@@ -53,7 +59,7 @@ fn logistic(y: f64) -> f64 {
 
 #[test]
 fn phi_matches_the_reference_values_of_akka() {
-    let later = |y: f64| 1.0 - 10_f64.powf(-gauss::phi(y));
+    let later = |y: f64| 1.0 - 10_f64.powf(-exact(y));
     for (y, cdf) in [
         (0.0, 0.5),
         (0.6, 0.7257),
@@ -83,7 +89,7 @@ fn phi_matches_the_reference_values_of_akka() {
 
     // Where the approximation is accurate, both agree.
     for y in [-1.0, 0.0, 1.0, 2.0] {
-        near("the approximation", logistic(y), gauss::phi(y), 5e-3);
+        near("the approximation", logistic(y), exact(y), 5e-3);
     }
 }
 
@@ -109,11 +115,8 @@ fn the_akka_model_passes_the_cases_of_akka() {
         peer.deadline(&threshold(settings)).is_some_and(|deadline| at(millis) < deadline)
     };
 
-    assert_eq!(
-        receiving(akka(NO_PAUSE), &[]).phi(at(5_000)),
-        0.0,
-        "there is no φ before the first heartbeat"
-    );
+    // Akka has no φ before the first heartbeat. Here, that is a question of its own.
+    assert!(!receiving(akka(NO_PAUSE), &[]).has_heartbeat());
     let once = receiving(akka(NO_PAUSE), &[0]);
     near("φ of one heartbeat after its estimate", once.phi(at(1_000)), 0.301, 1e-3);
     near("after twice that", once.phi(at(2_000)), 4.499, 1e-3);
@@ -293,7 +296,7 @@ fn initial_intervals_may_exceed_the_maximum() {
         (cassandra.model(), [30.0, 31.0 / 2.0, 31.0 / 2.0, 32.0 / 3.0, 1.0, 1.0]),
         (chitchat.model(), [30.0, 151.0 / 6.0, 151.0 / 6.0, 152.0 / 7.0, 153.0 / 8.0, 154.0 / 9.0]),
     ] {
-        let mut peer = Detector::new(model.unwrap());
+        let mut peer = Detector::new(model.unwrap(), Time::ZERO);
         for (beat, mean) in beats.into_iter().zip(means) {
             peer.heartbeat(at(beat));
             near("the mean", peer.model().expected(peer.stats()) / 1e9, mean, 1e-6);

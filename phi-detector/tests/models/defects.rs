@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use quorate_machine::{Rng, Time};
 use quorate_phi_detector::{
-    Beat, Detector, Model as _, Stamp, gauss,
+    Beat, Detector, Model as _, Stamp,
     memory::{Decay, DecayStats, Memory as _, Window, WindowStats},
     model::{AnyModel, Exponential, Normal},
 };
@@ -33,7 +33,7 @@ pub(crate) fn perfect_heartbeats_are_never_suspected() {
             quorate_phi_detector::model::Tail::new(window, ms(10), second).expect("a model").into(),
         ];
         for model in kinds {
-            let mut peer = Detector::new(model);
+            let mut peer = Detector::new(model, Time::ZERO);
             let mut now = Time::ZERO;
             let mut settled = None;
             for nth in 1..=heartbeats {
@@ -42,12 +42,12 @@ pub(crate) fn perfect_heartbeats_are_never_suspected() {
                 let deadline = peer.deadline(&level);
                 assert!(deadline > Some(now), "{model:?}: suspected after {nth} heartbeats");
                 assert!(peer.phi(now) <= 0.45, "{model:?}: suspected after {nth} heartbeats");
-                let horizon = deadline.map(|deadline| deadline.since(now));
+                let timeout = deadline.map(|deadline| deadline.since(now));
                 // Once the assumed intervals have left the window, nothing changes any more.
                 let is_settled = nth >= 1_100 && !matches!(model, AnyModel::NormalDecay(_));
                 if is_settled {
-                    let first = *settled.get_or_insert(horizon);
-                    assert_eq!(horizon, first, "{model:?}, heartbeat {nth}");
+                    let first = *settled.get_or_insert(timeout);
+                    assert_eq!(timeout, first, "{model:?}, heartbeat {nth}");
                 }
             }
         }
@@ -59,7 +59,7 @@ pub(crate) fn perfect_heartbeats_are_never_suspected() {
 #[test]
 pub(crate) fn the_mean_is_time_per_heartbeat() {
     for (name, model) in all() {
-        let mut peer = Detector::new(model);
+        let mut peer = Detector::new(model, Time::ZERO);
         peer.heartbeat(Time::from_nanos(5_000_000_000));
         for now in [0, 1, 4_999_999_999, 5_000_000_000, 5_000_000_001, u64::MAX] {
             let phi = peer.phi(Time::from_nanos(now));
@@ -134,7 +134,6 @@ pub(crate) fn phi_stays_finite_and_accurate_far_from_the_mean() {
         (early / 4.284_695_703_651_578e-10 - 1.0).abs() <= 1e-13,
         "φ is {early} six deviations before the mean"
     );
-    assert!(gauss::phi(-36.0) > 0.0);
 }
 
 /// With a pause, Akka's φ changes little below the threshold, so lower thresholds are useless. Here
@@ -151,7 +150,7 @@ fn a_pause_keeps_the_levels_apart() {
     }
 
     for phi in [0.5, 1.0, 3.0, 8.0, 16.0] {
-        let apart = paused.horizon(&threshold(phi)) - plain.horizon(&threshold(phi));
+        let apart = paused.timeout(&threshold(phi)) - plain.timeout(&threshold(phi));
         // Rounding may add or subtract a nanosecond.
         assert!(apart.abs_diff(3_000_000_000) <= 1, "at {phi} they are {apart} ns apart");
     }
@@ -165,8 +164,8 @@ fn a_pause_keeps_the_levels_apart() {
 /// In Cassandra a pause suspends the convictions of all peers. Here an excuse applies to a single peer.
 #[test]
 pub(crate) fn an_excuse_is_for_one_peer() {
-    let mut one = Detector::new(normal());
-    let mut other = Detector::new(normal());
+    let mut one = Detector::new(normal(), Time::ZERO);
+    let mut other = Detector::new(normal(), Time::ZERO);
     let mut now = Time::ZERO;
     for sequence in 1..=1_100 {
         now += ms(1_000);
@@ -201,7 +200,7 @@ fn regular_heartbeats_are_missed_soon() {
         slow.receives(1_000_000_000);
         fast.receives(1_000_000_000);
     }
-    let [slow, fast] = [slow, fast].map(|peer| peer.horizon(&threshold(8.0)));
+    let [slow, fast] = [slow, fast].map(|peer| peer.timeout(&threshold(8.0)));
     assert_eq!(slow, 18_420_680_744);
     assert_eq!(fast, 1_056_120_013);
 }

@@ -43,7 +43,7 @@ fn deliveries(seed: u64, mut each: impl FnMut(&mut Detector<AnyModel>, Time, Sta
     let mut rng = Rng::new(seed);
     for (name, model) in all() {
         println!("{name}");
-        let mut peer = Detector::new(model);
+        let mut peer = Detector::new(model, Time::ZERO);
         let mut now = 1_000_000_000_u64;
         let mut stamp = Stamp { generation: 1, sequence: 1 };
         for _ in 0..400 {
@@ -96,7 +96,7 @@ pub(crate) fn stale_heartbeats_change_nothing() {
 fn heartbeats_are_classified_by_their_stamps() {
     let mut received = Received::default();
     deliveries(2, |peer, now, stamp, _| {
-        if peer.last().is_none() {
+        if peer.last_heartbeat().is_none() {
             received = Received::default();
         }
         let expected = received.classify(stamp);
@@ -106,7 +106,7 @@ fn heartbeats_are_classified_by_their_stamps() {
             received.last = Some(received.last.unwrap_or(0).max(now.as_nanos()));
             received.stamp = Some(stamp);
         }
-        assert_eq!(peer.last().map(Time::as_nanos), received.last);
+        assert_eq!(peer.last_heartbeat().map(Time::as_nanos), received.last);
         assert_eq!(peer.stamp(), received.stamp);
     });
 }
@@ -118,19 +118,19 @@ pub(crate) fn a_restart_resets_the_statistics() {
         if peer.stamped(now, stamp) != Beat::Restarted {
             return;
         }
-        let mut fresh = Detector::new(*peer.model());
-        fresh.stamped(peer.last().unwrap_or(now), stamp);
+        let mut fresh = Detector::new(*peer.model(), Time::ZERO);
+        fresh.stamped(peer.last_heartbeat().unwrap_or(now), stamp);
         assert_eq!(fresh.stats(), peer.stats());
         assert_eq!(outputs(&fresh, now, &levels), outputs(peer, now, &levels));
     });
 
     // The time before a new generation is not an interval.
     for (name, model) in all() {
-        let mut peer = Detector::new(model);
+        let mut peer = Detector::new(model, Time::ZERO);
         let second = core::time::Duration::from_secs(1);
         peer.stamped(Time::ZERO, Stamp { generation: 1, sequence: 1 });
         peer.stamped(Time::ZERO + second, Stamp { generation: 1, sequence: 2 });
-        let fresh = Detector::new(model);
+        let fresh = Detector::new(model, Time::ZERO);
         let counts = peer.counts();
         let beat = peer.stamped(Time::ZERO + second * 9, Stamp { generation: 2, sequence: 900 });
         assert_eq!(beat, Beat::Restarted, "{name}");
@@ -143,11 +143,15 @@ pub(crate) fn a_restart_resets_the_statistics() {
 pub(crate) fn a_backward_clock_step_changes_nothing() {
     let levels = thresholds();
     deliveries(4, |peer, now, stamp, _| {
-        let last = peer.last();
+        let last = peer.last_heartbeat();
         let stats = *peer.stats();
         let counted = peer.counts();
         let beat = peer.stamped(now, stamp);
-        assert!(peer.last() >= last, "last received at {:?}, and before that at {last:?}", peer.last());
+        assert!(
+            peer.last_heartbeat() >= last,
+            "last received at {:?}, and before that at {last:?}",
+            peer.last_heartbeat()
+        );
         if last > Some(now) && matches!(beat, Beat::Next { .. }) {
             assert_eq!(*peer.stats(), stats);
             assert_eq!(peer.counts().backwards, counted.backwards + 1);
@@ -155,11 +159,11 @@ pub(crate) fn a_backward_clock_step_changes_nothing() {
 
         // There is no silence before the last heartbeat.
         let before = peer.phi(Time::ZERO);
-        let at = peer.phi(peer.last().unwrap_or(now));
+        let at = peer.phi(peer.last_heartbeat().unwrap_or(now));
         assert_eq!(before.to_bits(), at.to_bits(), "φ is {before} before the last heartbeat, {at} at it");
         for level in &levels {
             if let Some(deadline) = peer.deadline(level) {
-                assert!(Some(deadline) >= peer.last(), "{level:?}");
+                assert!(Some(deadline) >= peer.last_heartbeat(), "{level:?}");
                 assert!(peer.phi(deadline) >= level.phi(), "{level:?}");
             }
         }
@@ -167,19 +171,39 @@ pub(crate) fn a_backward_clock_step_changes_nothing() {
 }
 
 #[test]
-fn no_suspicion_before_the_first_heartbeat() {
+pub(crate) fn a_peer_that_never_sends_a_heartbeat_is_suspected() {
+    let start = Time::ZERO + ms(86_400_000);
+    let threshold = Threshold::default();
     for (name, model) in all() {
-        let mut peer = Detector::new(model);
-        assert!(thresholds().iter().all(|threshold| peer.deadline(threshold).is_none()), "{name}");
-        assert_eq!(peer.phi(Time::MAX), 0.0, "{name}");
-        assert_eq!(peer.last(), None, "{name}");
+        let mut peer = Detector::new(model, start);
+        assert!(peer.is_available(start, &threshold), "{name}");
+        assert_eq!(peer.last_heartbeat(), None, "{name}");
 
+        // It gets as much time as a peer whose first heartbeat arrives at the start.
+        let mut punctual = peer.clone();
+        punctual.heartbeat(start);
+        let deadline = punctual.deadline(&threshold).unwrap();
+        assert_eq!(peer.deadline(&threshold), Some(deadline), "{name}");
+        assert!(!peer.is_available(deadline, &threshold), "{name}");
+        assert!(peer.phi(deadline) >= threshold.phi(), "{name}");
+
+        // The wait for the first heartbeat is not an interval.
+        assert_eq!(peer.heartbeat(deadline), Beat::First, "{name}");
+        assert_eq!(peer.stats(), punctual.stats(), "{name}");
+        assert!(peer.is_available(deadline, &threshold), "{name}");
+    }
+}
+
+#[test]
+fn there_is_no_deadline_beyond_the_end_of_time() {
+    for (name, model) in all() {
+        let mut peer = Detector::new(model, Time::ZERO);
         peer.heartbeat(Time::from_nanos(u64::MAX));
         let stats = *peer.stats();
-        let horizon = peer.model().horizon(&stats, &thresholds()[9]);
+        let timeout = peer.model().timeout(&stats, &thresholds()[9]);
         let deadline = peer.deadline(&thresholds()[9]);
         // At the end of representable time, there is no later instant.
-        assert!(deadline.is_none() || horizon == 0, "{name}: {deadline:?}");
+        assert!(deadline.is_none() || timeout == 0, "{name}: {deadline:?}");
     }
 }
 
@@ -194,7 +218,7 @@ fn an_interval_above_the_maximum_is_counted() {
         (Timeout::new(ms(1_000)).unwrap().into(), none),
     ];
     for (model, counts) in cases {
-        let mut peer = Detector::new(model);
+        let mut peer = Detector::new(model, Time::ZERO);
         for millis in [0, 1_000, 2_001] {
             peer.heartbeat(Time::ZERO + ms(millis));
         }

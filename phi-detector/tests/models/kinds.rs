@@ -103,8 +103,8 @@ impl Peer {
         self.model.phi(&self.stats, silence)
     }
 
-    pub(crate) fn horizon(&self, threshold: &Threshold) -> u64 {
-        self.model.horizon(&self.stats, threshold)
+    pub(crate) fn timeout(&self, threshold: &Threshold) -> u64 {
+        self.model.timeout(&self.stats, threshold)
     }
 }
 
@@ -157,15 +157,15 @@ impl Trace {
     }
 }
 
-/// Interesting silences: around powers of two, around the horizons, and random ones.
-pub(crate) fn silences(rng: &mut Rng, horizons: &[u64]) -> Vec<u64> {
+/// Interesting silences: around powers of two, around the timeouts, and random ones.
+pub(crate) fn silences(rng: &mut Rng, timeouts: &[u64]) -> Vec<u64> {
     let mut silences = vec![0, 1, 2, 3, u64::MAX - 1, u64::MAX];
     for bits in 1..64 {
         silences.extend([(1 << bits) - 1, 1 << bits, (1 << bits) + 1]);
     }
-    for &horizon in horizons {
+    for &timeout in timeouts {
         for near in 0..4 {
-            silences.extend([horizon.saturating_sub(near), horizon.saturating_add(near)]);
+            silences.extend([timeout.saturating_sub(near), timeout.saturating_add(near)]);
         }
     }
     for _ in 0..200 {

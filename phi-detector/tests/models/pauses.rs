@@ -56,7 +56,7 @@ impl Receiver {
     fn new(rng: &mut Rng, margin: u64) -> Self {
         let samples = [2, 10, 100, 1_000][usize::try_from(rng.below(4)).unwrap()];
         let model = Chen::new(samples, ms(INTERVAL), ms(margin)).unwrap();
-        Self { peer: Detector::new(model), now: 0 }
+        Self { peer: Detector::new(model, Time::ZERO), now: 0 }
     }
 
     /// Returns whether the sender was still trusted when the heartbeat arrived.
@@ -129,7 +129,7 @@ pub(crate) fn a_short_pause_causes_no_lasting_suspicions() {
 #[test]
 pub(crate) fn a_brief_rise_of_the_delay_does_not_restart_the_window() {
     let model = Chen::new(1_000, ms(INTERVAL), ms(30)).unwrap();
-    let mut receiver = Receiver { peer: Detector::new(model), now: 0 };
+    let mut receiver = Receiver { peer: Detector::new(model, Time::ZERO), now: 0 };
     for sequence in 1..=PHASE {
         let delay = if sequence % 100 >= 85 { 50 } else { 0 };
         receiver.receive(sequence * INTERVAL + delay, sequence);
@@ -143,7 +143,7 @@ pub(crate) fn a_brief_rise_of_the_delay_does_not_restart_the_window() {
 #[test]
 fn a_heartbeat_that_is_exactly_on_schedule_after_a_stall_is_learned() {
     let model = Chen::new(1_000, ms(INTERVAL), ms(30)).unwrap();
-    let mut receiver = Receiver { peer: Detector::new(model), now: 0 };
+    let mut receiver = Receiver { peer: Detector::new(model, Time::ZERO), now: 0 };
     receiver.receive(INTERVAL, 1);
     receiver.receive(2 * INTERVAL + SHIFT + 1, 2);
     assert_eq!(receiver.peer.counts().dropped, 1, "the stalled heartbeat");

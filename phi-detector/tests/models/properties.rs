@@ -43,7 +43,7 @@ impl Values for Detectors {
         let trace = *g.choose(&Trace::ALL).unwrap();
         let mut rng = Rng::new(below(g, u64::MAX));
 
-        let mut peer = Detector::new(model);
+        let mut peer = Detector::new(model, Time::ZERO);
         let mut now = 0_u64;
         let mut sequence = 0;
         for nth in 0..g.size() {
@@ -63,7 +63,7 @@ impl Rising for Detectors {
 
     fn argument(&self, g: &mut Gen, peer: &Self::Value) -> Time {
         let silence = below(g, u64::MAX) >> below(g, 64);
-        Time::from_nanos(peer.last().unwrap().as_nanos().saturating_add(silence))
+        Time::from_nanos(peer.last_heartbeat().unwrap().as_nanos().saturating_add(silence))
     }
 
     fn at(&self, peer: &Self::Value, now: &Time) -> f64 {
@@ -73,13 +73,13 @@ impl Rising for Detectors {
 
 quorate_sim::value_laws!(@scaled detectors, Detectors; monotone);
 
-/// Unlike the shared property, this compares neighbouring silences at the horizons and at powers of two.
+/// Unlike the shared property, this compares neighbouring silences at the timeouts and at powers of two.
 #[test]
 fn phi_is_finite_and_never_falls() {
     peers(|peer, rng| {
-        let horizons: Vec<u64> = thresholds().iter().map(|threshold| peer.horizon(threshold)).collect();
+        let timeouts: Vec<u64> = thresholds().iter().map(|threshold| peer.timeout(threshold)).collect();
         let mut before = 0.0;
-        for silence in kinds::silences(rng, &horizons) {
+        for silence in kinds::silences(rng, &timeouts) {
             let phi = peer.phi(silence);
             assert!(phi.is_finite(), "φ of {silence} is {phi}, after {before}");
             assert!(phi >= before, "φ of {silence} is {phi}, after {before}");
@@ -89,22 +89,22 @@ fn phi_is_finite_and_never_falls() {
 }
 
 #[test]
-fn a_horizon_is_the_shortest_silence_that_reaches_its_threshold() {
+fn a_timeout_is_the_shortest_silence_that_reaches_its_threshold() {
     peers(|peer, _| {
         for threshold in thresholds() {
-            let horizon = peer.horizon(&threshold);
+            let timeout = peer.timeout(&threshold);
             let phi = threshold.phi();
-            if horizon == u64::MAX {
+            if timeout == u64::MAX {
                 // φ of the longest silence is below the threshold, or only just reaches it.
                 let before = peer.phi(u64::MAX - grain::grain(u64::MAX));
-                assert!(before < phi, "no horizon for {phi}, but φ gets to {before}");
+                assert!(before < phi, "no timeout for {phi}, but φ gets to {before}");
                 continue;
             }
-            let at = peer.phi(horizon);
-            assert!(at >= phi, "φ is {at} at the horizon {horizon} of {phi}");
-            if horizon > 0 {
-                let before = peer.phi(grain::coarse(horizon - 1));
-                assert!(before < phi, "φ is {before} before the horizon {horizon} of {phi}");
+            let at = peer.phi(timeout);
+            assert!(at >= phi, "φ is {at} at the timeout {timeout} of {phi}");
+            if timeout > 0 {
+                let before = peer.phi(grain::coarse(timeout - 1));
+                assert!(before < phi, "φ is {before} before the timeout {timeout} of {phi}");
             }
         }
     });
@@ -162,14 +162,14 @@ fn stats_of_another_model_are_ignored() {
             let before = peer.stats;
             peer.receives(Trace::INTERVAL);
             assert_eq!(peer.phi(u64::MAX), 0.0, "{name} with stats of {other}");
-            assert_eq!(peer.horizon(threshold), u64::MAX, "{name} with stats of {other}");
+            assert_eq!(peer.timeout(threshold), u64::MAX, "{name} with stats of {other}");
             assert_eq!(peer.stats, before, "{name} with stats of {other}");
         }
     }
 }
 
 fn assert_available_until_deadline(model: impl Model) {
-    let mut peer = Detector::new(model);
+    let mut peer = Detector::new(model, Time::ZERO);
     for sequence in 0..20 {
         peer.stamped(Time::from_nanos(sequence * Trace::INTERVAL), Stamp { generation: 1, sequence });
     }

@@ -83,7 +83,7 @@ fn detectors() -> [(AnyModel, Threshold); 9] {
 }
 
 fn assert_recovers(model: AnyModel, threshold: &Threshold, fault: Fault, waits: [u64; 2]) {
-    let mut peer = Detector::new(model);
+    let mut peer = Detector::new(model, Time::ZERO);
     for sequence in 1..TRUSTED + 120 {
         let Some(arrival) = fault.arrival(sequence) else { continue };
         let now = Time::ZERO + ms(next_read(arrival, waits));

@@ -6,38 +6,32 @@
 )]
 
 use quorate_phi_detector::{
-    Threshold, gauss,
+    Threshold,
     model::{Exponential, Normal},
 };
 
 use super::kinds::{Peer, ms, window};
 
 /// φ at a number of standard deviations, in the normal model.
-const PHI: [(f64, f64); 30] = [
+const PHI: [(f64, f64); 24] = [
     (-10.0, 3.309_260_121_306_722_3e-24),
     (-6.0, 4.284_695_703_651_578_3e-10),
     (-5.0, 1.244_912_137_388_291_7e-7),
     (-3.0, 5.866_493_137_900_666_9e-4),
     (-2.0, 9.994_379_534_108_708_9e-3),
     (-1.0, 0.075_026_012_957_818_023),
-    (-0.5, 0.160_231_392_277_849_02),
     (0.0, 0.301_029_995_663_981_20),
-    (0.5, 0.510_691_989_265_240_77),
     (1.0, 0.799_545_541_491_970_50),
     (2.0, 1.643_016_080_140_937_0),
-    (2.5, 2.206_931_805_795_301_1),
     (3.0, 2.869_699_035_929_369_1),
-    (3.5, 3.633_335_998_656_066_6),
     (4.0, 4.499_334_907_556_478_9),
     (5.0, 6.542_645_672_390_654_5),
     (6.0, 9.005_864_327_476_704_2),
     (8.0, 15.206_142_551_017_155),
-    (8.3, 16.283_531_730_414_626),
     (10.0, 23.118_053_405_486_076),
     (15.0, 50.435_219_614_275_511),
     (20.0, 88.560_095_343_075_592),
     (30.0, 197.309_209_261_660_95),
-    (38.4, 322.180_350_803_290_24),
     (40.0, 349.437_006_459_345_84),
     (50.0, 544.966_335_861_996_66),
     (100.0, 2_173.871_542_869_034_4),
@@ -86,29 +80,23 @@ fn compare(what: &str, at: f64, actual: f64, known: f64) {
 }
 
 #[test]
-pub(crate) fn normal_phi_is_known_to_four_places() {
-    for (y, known) in PHI {
-        compare("φ", y, gauss::phi(y), known);
-    }
+fn thresholds_are_known_to_four_places() {
     for (phi, known) in DEVIATIONS {
         let threshold = Threshold::new(phi).unwrap();
         compare("the quantile", phi, threshold.deviations(), known);
-
-        let smaller = f64::from_bits(threshold.deviations().to_bits() - 1);
-        assert!(gauss::phi(smaller) < phi, "fewer deviations reach {phi} too");
     }
 }
 
-/// The same values from a model with a mean of a second and a deviation of 100 ms.
+/// The model has a mean of a second and a deviation of 100 ms.
 #[test]
-fn normal_horizons_are_known_to_the_nanosecond() {
+pub(crate) fn normal_timeouts_are_known_to_the_nanosecond() {
     let model = Normal::new(window(64, ms(10_000)), ms(100), ms(1_000)).expect("a model");
     let mut peer = Peer::new(model.into());
     for _ in 0..64 {
         peer.receives(1_000_000_000);
     }
 
-    for (y, known) in PHI.into_iter().filter(|(y, _)| *y >= -10.0 && y.fract() == 0.0) {
+    for (y, known) in PHI {
         #[allow(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "whole and positive")]
         let silence = (1e9 + y * 1e8) as u64;
         compare("φ of the model", y, peer.phi(silence), known);
@@ -117,8 +105,8 @@ fn normal_horizons_are_known_to_the_nanosecond() {
         let threshold = Threshold::new(phi).unwrap();
         #[allow(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "a few seconds")]
         let known = (1e9 + y * 1e8).ceil() as u64;
-        let horizon = peer.horizon(&threshold);
-        assert_eq!(horizon, known, "the horizon of {phi} is {horizon}, not {known}");
+        let timeout = peer.timeout(&threshold);
+        assert_eq!(timeout, known, "the timeout of {phi} is {timeout}, not {known}");
     }
 }
 
@@ -138,7 +126,7 @@ pub(crate) fn exponential_is_known_to_four_places() {
         [(1.0, 2_302_585_093), (3.0, 6_907_755_279), (8.0, 18_420_680_744), (12.0, 27_631_021_116_u64)]
     {
         let threshold = Threshold::new(phi).unwrap();
-        let horizon = peer.horizon(&threshold);
-        assert_eq!(horizon, known, "the horizon of {phi} is {horizon}, not {known}");
+        let timeout = peer.timeout(&threshold);
+        assert_eq!(timeout, known, "the timeout of {phi} is {timeout}, not {known}");
     }
 }

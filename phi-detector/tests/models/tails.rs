@@ -38,9 +38,9 @@ impl Recounted {
         all
     }
 
-    /// The horizon by definition.
+    /// The timeout by definition.
     #[allow(clippy::cast_precision_loss, reason = "a few large numbers")]
-    fn horizon(&self, unit: f64, phi: f64) -> f64 {
+    fn timeout(&self, unit: f64, phi: f64) -> f64 {
         let mean_of = |values: &[i128]| values.iter().sum::<i128>() as f64 / values.len().max(1) as f64;
         let mean = mean_of(&self.usual);
         let count = self.usual.len() as f64;
@@ -71,7 +71,7 @@ impl Recounted {
 }
 
 #[test]
-pub(crate) fn horizons_are_the_closed_form_of_the_ring() {
+pub(crate) fn timeouts_are_the_closed_form_of_the_ring() {
     let pushes: usize = depth::scaled(1_000_000);
     let mut chance = Rng::new(11);
     for trace in [Trace::Jitter, Trace::Losses, Trace::Wild] {
@@ -85,8 +85,8 @@ pub(crate) fn horizons_are_the_closed_form_of_the_ring() {
             let all = Recounted::new(&peer.ring);
             for phi in [0.5, 1.0, 2.0, 3.0, 6.0, 12.0] {
                 #[allow(clippy::cast_precision_loss, reason = "less than a minute")]
-                let is = peer.horizon(&threshold(phi)) as f64;
-                let naive = all.horizon(256.0, phi);
+                let is = peer.timeout(&threshold(phi)) as f64;
+                let naive = all.timeout(256.0, phi);
                 assert!(
                     (is - naive).abs() <= 2.0 + naive * 1e-9,
                     "{trace:?}, {nth}: {is} for {phi}, and not {naive}"
@@ -118,7 +118,7 @@ pub(crate) fn outliers_do_not_distort_the_normal_intervals() {
         clean.receives(usual.interval.min(Trace::INTERVAL + 10_000_000));
     }
 
-    let at = |peer: &Peer| peer.horizon(&threshold(1.0)) as f64 / 1e6;
+    let at = |peer: &Peer| peer.timeout(&threshold(1.0)) as f64 / 1e6;
     let [clean, tailed, plain] = [at(&clean), at(&tailed), at(&plain)];
     assert!(tailed <= clean * 1.02, "{tailed} ms with stalls, {clean} without");
     assert!(plain >= 3.0 * clean, "{plain} ms in the normal model, {clean} without stalls");
@@ -151,8 +151,8 @@ fn the_phi_of_a_run_of_losses_is_reached_within_that_run() {
         for tenths in 100..150 {
             let silence = Trace::INTERVAL * tenths / 10;
             let threshold = threshold(peer.phi(silence));
-            let horizon = peer.horizon(&threshold);
-            assert!(horizon <= silence + 1, "φ is {threshold} after {silence} ns, its horizon {horizon}");
+            let timeout = peer.timeout(&threshold);
+            assert!(timeout <= silence + 1, "φ is {threshold} after {silence} ns, its timeout {timeout}");
         }
     }
 }
@@ -165,7 +165,7 @@ fn lost_heartbeats_do_not_lengthen_the_normal_interval() {
         let missed = u32::from(nth % 5 == 0);
         peer.observes(Sample { interval: Trace::INTERVAL * u64::from(missed + 1), missed });
     }
-    let [usual, lost] = [0.5, 1.0].map(|phi| peer.horizon(&threshold(phi)));
+    let [usual, lost] = [0.5, 1.0].map(|phi| peer.timeout(&threshold(phi)));
     let is_late = |silence: u64, intervals: u64| {
         (intervals * Trace::INTERVAL..intervals * Trace::INTERVAL * 21 / 20).contains(&silence)
     };
@@ -183,7 +183,7 @@ fn slower_senders_are_followed() {
 
         let slow = 10 * Trace::INTERVAL;
         let mut heartbeats = 0;
-        while peer.horizon(&threshold(1.0)) < slow {
+        while peer.timeout(&threshold(1.0)) < slow {
             peer.receives(slow);
             heartbeats += 1;
             assert!(heartbeats <= u32::from(samples) / 4, "of {samples} samples {heartbeats} are not enough");
@@ -192,11 +192,11 @@ fn slower_senders_are_followed() {
         for _ in 0..samples {
             peer.receives(slow);
         }
-        let settled = peer.horizon(&threshold(1.0));
+        let settled = peer.timeout(&threshold(1.0));
         for _ in 0..samples {
             peer.receives(Trace::INTERVAL);
         }
-        let back = peer.horizon(&threshold(1.0));
+        let back = peer.timeout(&threshold(1.0));
         assert!(settled <= slow * 102 / 100, "of {samples} samples: slow {settled}, fast again {back}");
         assert!(
             back <= Trace::INTERVAL * 102 / 100,
@@ -238,7 +238,7 @@ pub(crate) fn runs_of_losses_are_waited_for() {
         let interval = Trace::INTERVAL * (u64::from(missed) + 1) + chance.below(4_000_000);
         if nth > 1_000 {
             for (mistakes, threshold) in mistakes.iter_mut().zip(&thresholds) {
-                *mistakes += u32::from(peer.horizon(threshold) <= interval);
+                *mistakes += u32::from(peer.timeout(threshold) <= interval);
             }
         }
         peer.observes(Sample { interval, missed });
@@ -276,7 +276,7 @@ fn lengths_of_runs_are_nearly_kept() {
 /// A detector after 200 heartbeats of a trace.
 fn detector_after(trace: Trace, rng: &mut Rng) -> Detector<Tail> {
     const HEARTBEATS: usize = 200;
-    let mut peer = Detector::new(tail(100));
+    let mut peer = Detector::new(tail(100), Time::ZERO);
     let mut now = 0;
     let mut sequence = 0;
 
@@ -295,7 +295,7 @@ pub(crate) fn a_peer_is_available_exactly_until_its_deadline() {
     let mut rng = Rng::new(5);
     for trace in [Trace::Perfect, Trace::Jitter, Trace::Losses, Trace::Shift] {
         let peer = detector_after(trace, &mut rng);
-        let last = peer.last().expect("a heartbeat");
+        let last = peer.last_heartbeat().expect("a heartbeat");
 
         // A threshold that equals φ at some instant makes the rounding decide at that instant.
         let mut thresholds = thresholds();
@@ -316,9 +316,9 @@ pub(crate) fn a_peer_is_available_exactly_until_its_deadline() {
     }
 }
 
-/// φ stays at the rarity of outliers until the normal intervals end, so rounding decides on which side of that the horizon is.
+/// φ stays at the rarity of outliers until the normal intervals end, so rounding decides on which side of that the timeout is.
 #[test]
-fn a_threshold_at_the_rarity_of_outliers_has_the_shortest_horizon() {
+fn a_threshold_at_the_rarity_of_outliers_has_the_shortest_timeout() {
     let mut peer = Peer::new(Tail::new(window(1_000, ms(10_000)), ms(5), ms(1_000)).unwrap().into());
     for heartbeats in 1..1_000 {
         peer.receives(Trace::INTERVAL);
@@ -327,9 +327,9 @@ fn a_threshold_at_the_rarity_of_outliers_has_the_shortest_horizon() {
         let just_above = f64::from_bits(rarity.to_bits() + 1);
 
         for phi in [3.0, rarity, just_above] {
-            let horizon = peer.horizon(&threshold(phi));
-            assert!(peer.phi(horizon) >= phi, "{heartbeats} heartbeats, φ {phi}: {horizon} ns");
-            assert!(peer.phi(horizon - 2) < phi, "{heartbeats} heartbeats, φ {phi}: {horizon} ns");
+            let timeout = peer.timeout(&threshold(phi));
+            assert!(peer.phi(timeout) >= phi, "{heartbeats} heartbeats, φ {phi}: {timeout} ns");
+            assert!(peer.phi(timeout - 2) < phi, "{heartbeats} heartbeats, φ {phi}: {timeout} ns");
         }
     }
 }

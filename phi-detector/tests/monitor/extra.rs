@@ -12,7 +12,7 @@ use quorate_phi_detector::{
 const SECOND: Duration = Duration::from_secs(1);
 const WATCHER: NodeId = NodeId(1);
 const PEER: NodeId = NodeId(2);
-const WATCH: Command = Command::Watch { peer: PEER, duty: Duty::Hear };
+const WATCH: Command = Command::Watch { peer: PEER, duty: Duty::Listen };
 
 type Pair = Lab<Monitor<Chen>>;
 
@@ -26,7 +26,7 @@ fn config(id: NodeId) -> Config<Chen> {
 fn start(lab: &mut Pair, id: NodeId) {
     lab.start(id, config(id)).expect("usable");
 
-    let command = if id == WATCHER { WATCH } else { Command::Watch { peer: WATCHER, duty: Duty::Beat } };
+    let command = if id == WATCHER { WATCH } else { Command::Watch { peer: WATCHER, duty: Duty::Send } };
     lab.submit(id, command);
 }
 
@@ -40,7 +40,7 @@ fn pair() -> Pair {
 
 fn submit_extras(lab: &mut Pair, count: u32, every: Duration) {
     for _ in 0..count {
-        lab.submit(WATCHER, Command::Heard { peer: PEER, stamp: None });
+        lab.submit(WATCHER, Command::Heartbeat { peer: PEER, stamp: None });
         lab.run(every);
     }
 }
@@ -165,7 +165,7 @@ pub(crate) fn an_overdue_heartbeat_keeps_the_deadline_of_an_extra_one() {
     let mut stamp = monitor.status(PEER).and_then(|status| status.stamp).expect("a numbered heartbeat");
     stamp.sequence += 1;
 
-    lab.submit(WATCHER, Command::Heard { peer: PEER, stamp: Some(stamp) });
+    lab.submit(WATCHER, Command::Heartbeat { peer: PEER, stamp: Some(stamp) });
     lab.run(SECOND / 100);
     assert_eq!(lab.node(WATCHER).expect("it runs").due(PEER), due);
 }
@@ -182,7 +182,7 @@ fn falling_back_to_an_extra_one() -> Pair {
         [(1_000, Some(1)), (2_000, Some(12)), (3_000, Some(13)), (4_750, None), (6_200, Some(14))];
     for (millis, sequence) in heartbeats {
         let stamp = sequence.map(|sequence| Stamp { generation: 1, sequence });
-        lab.submit_after(Duration::from_millis(millis), WATCHER, Command::Heard { peer: PEER, stamp });
+        lab.submit_after(Duration::from_millis(millis), WATCHER, Command::Heartbeat { peer: PEER, stamp });
     }
     lab
 }
@@ -191,7 +191,7 @@ fn falling_back_to_an_extra_one() -> Pair {
 #[test]
 fn a_deadline_that_falls_back_to_an_extra_one_leaves_time_to_read_a_backlog() {
     let mut lab = falling_back_to_an_extra_one();
-    lab.submit_after(Duration::from_millis(6_260), WATCHER, Command::Heard { peer: PEER, stamp: None });
+    lab.submit_after(Duration::from_millis(6_260), WATCHER, Command::Heartbeat { peer: PEER, stamp: None });
 
     lab.run(7 * SECOND);
     assert!(!has_suspected(&mut lab));

@@ -137,14 +137,14 @@ impl Search {
         let peer = NodeId(self.rng.below(PEERS + 1));
         match self.rng.below(16) {
             0..4 => {
-                let duty = pick(&mut self.rng, &[Duty::Both, Duty::Hear, Duty::Beat]);
+                let duty = pick(&mut self.rng, &[Duty::Both, Duty::Listen, Duty::Send]);
                 self.submit(Command::Watch { peer, duty });
             }
             4 | 5 => self.submit(Command::Forget { peer }),
-            6 => self.submit(Command::Heard { peer, stamp: None }),
+            6 => self.submit(Command::Heartbeat { peer, stamp: None }),
             7 => {
                 let stamp = Some(self.stamp(peer));
-                self.submit(Command::Heard { peer, stamp });
+                self.submit(Command::Heartbeat { peer, stamp });
             }
             8 => {
                 let awake = self.monitor.awake(self.now);
@@ -178,7 +178,7 @@ impl Search {
         let mut monitored = Vec::new();
         for (peer, watched) in self.watcher.watched.clone() {
             if listens(watched.duty) {
-                self.submit(Command::Watch { peer, duty: Duty::Hear });
+                self.submit(Command::Watch { peer, duty: Duty::Listen });
                 monitored.push(peer);
             } else {
                 self.submit(Command::Forget { peer });

@@ -16,6 +16,9 @@ pub(crate) struct OwnClock {
     deadline: Option<Time>,
     /// The time that the clock omits.
     behind: Duration,
+    /// The length and the end of the latest pause that the monitor has detected.
+    detected: Duration,
+    detected_at: Time,
     /// The number of reported pauses that `behind` includes.
     pauses: usize,
     /// No delay counts before the first wake.
@@ -38,6 +41,8 @@ impl OwnClock {
             latest: now,
             deadline: monitor.deadline(),
             behind: Duration::ZERO,
+            detected: Duration::ZERO,
+            detected_at: now,
             pauses: 0,
             was_woken: false,
         }
@@ -57,15 +62,19 @@ impl OwnClock {
         let mut expected = None;
         if self.was_woken && monitor.config().stall.is_some_and(|stall| late > stall) {
             self.behind += late;
+            self.detected = late;
+            self.detected_at = now;
             expected = Some(late);
         }
         self.was_woken |= step.is_wake;
 
         for span in &step.pauses[self.pauses..] {
-            if *span > self.awake() {
+            let overlap = span.saturating_sub(now.since(self.detected_at)).min(self.detected);
+            let span = span.saturating_sub(overlap);
+            if span > self.awake() {
                 return Err(format!("a pause of {span:?} is accepted after {:?}", self.awake()));
             }
-            self.behind += *span;
+            self.behind += span;
         }
         self.pauses = step.pauses.len();
 

@@ -154,7 +154,7 @@ fn random_config(rng: &mut Rng, stall: Duration) -> Config<AnyModel> {
 fn random_twins(rng: &mut Rng, stall: Duration) -> (EventLoop, EventLoop) {
     let config = random_config(rng, stall);
     let peers = u32::try_from(1 + rng.below(6)).unwrap();
-    let duty = if rng.below(2) == 0 { Duty::Both } else { Duty::Hear };
+    let duty = if rng.below(2) == 0 { Duty::Both } else { Duty::Listen };
 
     let mut stalling = EventLoop::warmed_up(config.clone(), peers, duty);
     stalling.polls_first = rng.below(2) == 0;
@@ -224,7 +224,7 @@ pub(crate) fn each_model_detects_a_crash_in_time_on_a_late_loop() {
             let shortest = if seed % 2 == 0 { longest.saturating_sub(READ_TIME) } else { MILLISECOND };
 
             let config = Config { model, ..random_config(&mut rng, stall) };
-            let duty = if rng.below(2) == 0 { Duty::Both } else { Duty::Hear };
+            let duty = if rng.below(2) == 0 { Duty::Both } else { Duty::Listen };
             let mut late = EventLoop::warmed_up(config.clone(), 2, duty);
             let mut turn = |late: &mut EventLoop| {
                 late.stall(rng.span(shortest..longest));
@@ -266,7 +266,7 @@ pub(crate) fn a_busy_loop_does_not_delay_later_detections() {
 /// A pause that ends soon after a level was due is as harmless as one that ends long after it.
 #[test]
 pub(crate) fn a_listener_does_not_blame_its_peers_for_its_pause() {
-    let mut listener = EventLoop::warmed_up(usual_config(), 5, Duty::Hear);
+    let mut listener = EventLoop::warmed_up(usual_config(), 5, Duty::Listen);
     for tenths in (1..100).rev() {
         listener.stall(BEAT * tenths / 10);
         listener.run(BEAT * 4);
@@ -280,7 +280,7 @@ pub(crate) fn a_pause_within_stall_causes_no_suspicion() {
     let normal = Normal::new(Window::new(10, BEAT * 20).unwrap(), BEAT / 20, BEAT).unwrap();
     let chen = Chen::new(8, BEAT, BEAT / 32).unwrap();
     for model in [normal.into(), chen.into()] {
-        for duty in [Duty::Both, Duty::Hear] {
+        for duty in [Duty::Both, Duty::Listen] {
             let mut paused = EventLoop::warmed_up(Config { model, ..usual_config() }, 5, duty);
             for tenths in 1..=20 {
                 paused.stall(BEAT * tenths / 10);
@@ -296,7 +296,7 @@ pub(crate) fn a_pause_within_stall_causes_no_suspicion() {
 pub(crate) fn a_suspended_monitor_waits_for_the_next_heartbeats() {
     let model = Normal::new(Window::new(10, BEAT * 20).unwrap(), BEAT / 20, BEAT).unwrap().into();
     let config = Config { model, stall: Some(BEAT / 2), ..usual_config() };
-    for duty in [Duty::Both, Duty::Hear] {
+    for duty in [Duty::Both, Duty::Listen] {
         let mut suspended = EventLoop::warmed_up(config.clone(), 5, duty);
         for tenths in 10..60 {
             suspended.suspend(BEAT * tenths / 10);
@@ -309,7 +309,7 @@ pub(crate) fn a_suspended_monitor_waits_for_the_next_heartbeats() {
 /// Each turn misses the checks of the live peers by more than `stall`.
 #[test]
 fn a_slow_listener_still_detects_a_crash() {
-    let mut listener = EventLoop::warmed_up(usual_config(), 3, Duty::Hear);
+    let mut listener = EventLoop::warmed_up(usual_config(), 3, Duty::Listen);
     listener.arrivals.retain(|arrival| arrival.from != VICTIM);
     for _ in 0..10 {
         listener.stall(BEAT * 39 / 10);

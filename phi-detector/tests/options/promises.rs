@@ -23,7 +23,7 @@ fn detection_max(interval: Duration) -> Duration {
 
 /// φ reaches each threshold exactly at its deadline, and never falls between them.
 fn check_deadlines<M: Model>(peer: &Detector<M>, label: &str) {
-    let last = peer.last().unwrap();
+    let last = peer.last_heartbeat().unwrap();
     let mut instants = vec![last];
     for threshold in [1e-6, 0.5, 1.0, 8.0, 16.0, 1e6].map(threshold) {
         let deadline = peer.deadline(&threshold).expect(label);
@@ -48,7 +48,7 @@ fn check_detector<M: Model>(model: M, interval: Duration, is_steady: bool) {
     // After a mean interval, `Exponential` has reached a φ of 0.43, and `Normal` one of 0.3.
     let trusting = threshold(0.5);
 
-    let mut peer = Detector::new(model);
+    let mut peer = Detector::new(model, Time::ZERO);
     for beat in 0..BEATS {
         let is_lost = beat % 11 == 5 || (20..26).contains(&beat);
         if is_lost && !is_steady {
@@ -67,7 +67,7 @@ fn check_detector<M: Model>(model: M, interval: Duration, is_steady: bool) {
         }
     }
 
-    let silence = peer.deadline(&Threshold::default()).unwrap().since(peer.last().unwrap());
+    let silence = peer.deadline(&Threshold::default()).unwrap().since(peer.last_heartbeat().unwrap());
     assert!(silence <= detection_max(interval), "{label}: a crash is detected after {silence:?}");
 }
 

@@ -3,7 +3,7 @@
 use core::time::Duration;
 
 use quorate_phi_detector::{
-    Detector,
+    Detector, Time,
     calibration::{Calibration, Lateness},
     memory::Window,
     model::{AnyModel, Exponential, Normal},
@@ -47,7 +47,7 @@ fn exponential_intervals() -> TraceConfig {
 /// Calibrates a model with the heartbeats of one seed, once its memory is full.
 fn calibrate(model: AnyModel, heartbeats: TraceConfig, seed: u64) -> Calibration {
     let mut calibration = Calibration::new(&thresholds(&[1.0, 2.0, 3.0])).unwrap();
-    let mut detector = Detector::new(model);
+    let mut detector = Detector::new(model, Time::ZERO);
     let trace = Trace::new(heartbeats, seed).unwrap();
     for (count, heartbeat) in trace.take(usize::from(SAMPLES) + BEATS).enumerate() {
         if count <= usize::from(SAMPLES) {

@@ -1,4 +1,4 @@
-//! Late heartbeats, compared with the horizons of the detector.
+//! Late heartbeats, compared with the timeouts of the detector.
 
 use core::time::Duration;
 
@@ -24,23 +24,23 @@ fn late(calibration: &Calibration) -> Vec<u64> {
     calibration.levels().iter().map(Lateness::late).collect()
 }
 
-/// A heartbeat counts as late exactly if it comes after the horizon.
+/// A heartbeat counts as late exactly if it comes after the timeout.
 #[test]
-pub(crate) fn heartbeats_are_late_where_the_horizon_was() {
+pub(crate) fn heartbeats_are_late_where_the_timeout_was() {
     let mut rng = Rng::new(4);
     let thresholds = thresholds(&[1e-6, 0.3, 1.0, 2.0, 3.0, 8.0, 100.0]);
     let mut calibration = Calibration::new(&thresholds).unwrap();
-    let mut detector = Detector::new(normal(20));
+    let mut detector = Detector::new(normal(20), Time::ZERO);
     let mut now = Time::ZERO;
     let mut counted = vec![0; thresholds.len()];
     let mut trials = 0;
     for beat in 0..60_000 {
-        let horizon = |threshold| detector.model().horizon(detector.stats(), threshold);
-        let horizons: Vec<u64> = thresholds.iter().map(horizon).collect();
-        // Some heartbeats arrive exactly at a horizon, or next to it.
+        let timeout = |threshold| detector.model().timeout(detector.stats(), threshold);
+        let timeouts: Vec<u64> = thresholds.iter().map(timeout).collect();
+        // Some heartbeats arrive exactly at a timeout, or next to it.
         let edge = usize::try_from(rng.below(16)).unwrap_or(0);
-        let interval = match (horizons.get(edge), rng.below(64)) {
-            (Some(&horizon), 0) => (2_000_000_000.min(horizon) + rng.below(3)).saturating_sub(1),
+        let interval = match (timeouts.get(edge), rng.below(64)) {
+            (Some(&timeout), 0) => (2_000_000_000.min(timeout) + rng.below(3)).saturating_sub(1),
             (_, 1) => 0,
             (_, 2) => 100_000_000 + rng.below(3_000_000_000),
             _ => 90_000_000 + rng.below(20_000_000),
@@ -49,8 +49,8 @@ pub(crate) fn heartbeats_are_late_where_the_horizon_was() {
         now += Duration::from_nanos(interval);
         if calibration.heartbeat(&mut detector, now) != Beat::First {
             trials += 1;
-            for (counted, horizon) in counted.iter_mut().zip(&horizons) {
-                *counted += u64::from(interval > *horizon);
+            for (counted, timeout) in counted.iter_mut().zip(&timeouts) {
+                *counted += u64::from(interval > *timeout);
             }
         }
         let all_counted = calibration.levels().iter().all(|level| level.heartbeats() == trials);
@@ -64,7 +64,7 @@ pub(crate) fn heartbeats_are_late_where_the_horizon_was() {
 #[test]
 pub(crate) fn stale_heartbeats_are_no_trials() {
     let mut calibration = Calibration::new(&thresholds(&[1.0])).unwrap();
-    let mut detector = Detector::new(normal(20));
+    let mut detector = Detector::new(normal(20), Time::ZERO);
     let ms = |count| Time::ZERO + Duration::from_millis(count);
     let at = |generation, sequence| Stamp { generation, sequence };
     let mut trials = vec![];

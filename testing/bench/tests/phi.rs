@@ -11,7 +11,7 @@ use phi_accrual::PhiFailureDetector;
 use phi_detector::PingWindow;
 use quorate_bench::phi::{PekkoPort, PhiAccrual, PingDetector, TRACES, calibrated, candidates, evaluate};
 use quorate_machine::Time;
-use quorate_phi_detector::{Detector, Threshold, gauss, memory::Window, model::Normal};
+use quorate_phi_detector::{Detector, Threshold, memory::Window, model::Normal};
 
 const SECOND: u64 = 1_000_000_000;
 const MS: u64 = 1_000_000;
@@ -28,7 +28,7 @@ fn pekko(pause: Duration) -> PekkoPort {
 fn normal() -> Detector<Normal> {
     let window = Window::new(100, Duration::from_secs(16)).expect("the number of samples is positive");
     let model = Normal::new(window, Duration::from_millis(100), Duration::from_secs(1));
-    Detector::new(model.expect("the durations are valid"))
+    Detector::new(model.expect("the durations are valid"), Time::ZERO)
 }
 
 /// The milliseconds of silence after which it suspects a node, after this number of heartbeats one second
@@ -132,14 +132,15 @@ fn the_logistic_approximation_overstates_phi_in_the_tail() {
     // Its deviation is a millisecond, the smallest possible one.
     let phis = [1_005, 1_010, 1_021].map(|silence| peer_detector.phi(last + silence * MS));
     assert!(near(phis, [7.299_947, 37.584_713, 298.386_943]), "{phis:?}");
-    let exact = [5.0, 10.0, 21.0].map(gauss::phi);
-    assert!(near(exact, [6.542_646, 23.118_053, 97.484_222]), "{exact:?}");
+    let deviations = |phi| Threshold::new(phi).unwrap().deviations();
+    let exact = [6.542_646, 23.118_053, 97.484_222].map(deviations);
+    assert!(near(exact, [5.0, 10.0, 21.0]), "{exact:?}");
     assert!(peer_detector.phi(last + 1_022 * MS).is_infinite());
 
     // So at the threshold of 8, which is Akka's default, exact φ is 7.06.
     let approximate = |late: f64| late * (1.5976 + 0.070_566 * late * late) * LOG10_E;
     assert!((approximate(5.225_99) - 8.0).abs() < 1e-3);
-    assert!((gauss::phi(5.225_99) - 7.062_4).abs() < 1e-3);
+    assert!((deviations(7.062_4) - 5.225_99).abs() < 1e-3);
 }
 
 #[test]

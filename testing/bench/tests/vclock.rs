@@ -5,7 +5,7 @@ use std::panic::{self, AssertUnwindSafe};
 use crdts::{CmRDT as _, CvRDT as _, MVReg, VClock as CrdtsClock};
 use quorate_bench::vclock::TABLES;
 use quorate_machine::Rng;
-use quorate_vclock::{Dot, Overflow, Siblings, VClock};
+use quorate_vclock::{Dot, Siblings, VClock, error::Overflow};
 
 #[test]
 fn all_entrants_compute_the_same_results() {

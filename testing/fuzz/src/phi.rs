@@ -18,7 +18,7 @@ use quorate_phi_detector::{
 pub fn detector(data: &[u8]) {
     let mut script = Script(data);
     let Some(model) = script.model() else { return };
-    let mut peer = Detector::new(model);
+    let mut peer = Detector::new(model, Time::ZERO);
     let mut now = Time::ZERO;
     for _ in 0..STEPS_MAX {
         let Some(step) = script.byte() else { break };
@@ -59,20 +59,20 @@ fn check_heartbeat(peer: &mut Detector<AnyModel>, now: Time, stamp: Option<Stamp
         Some(stamp) => peer.stamped(now, stamp),
         None => peer.heartbeat(now),
     };
-    assert!(peer.last() >= before.last(), "the last heartbeat is never earlier");
+    assert!(peer.last_heartbeat() >= before.last_heartbeat(), "the last heartbeat is never earlier");
     assert!(peer.stamp() >= before.stamp(), "the latest stamp never decreases");
 
     match beat {
-        Beat::First => assert_eq!(before.last(), None),
+        Beat::First => assert_eq!(before.last_heartbeat(), None),
         Beat::Stale => {
             assert!(stamp <= before.stamp());
             assert_eq!(peer.stats(), before.stats());
-            assert_eq!(peer.last(), before.last());
+            assert_eq!(peer.last_heartbeat(), before.last_heartbeat());
             assert_eq!(peer.counts().stale, before.counts().stale + 1);
         }
-        Beat::Restarted => assert_eq!(peer.stats(), Detector::new(*peer.model()).stats()),
+        Beat::Restarted => assert_eq!(peer.stats(), Detector::new(*peer.model(), Time::ZERO).stats()),
         Beat::Next { .. } => {
-            let measured = before.last() <= Some(now);
+            let measured = before.last_heartbeat() <= Some(now);
             assert!(
                 measured || peer.stats() == before.stats(),
                 "an unmeasured interval changed the statistics"
@@ -93,20 +93,22 @@ fn check_queries(peer: &Detector<AnyModel>, now: Time, silence: u64, level: f64)
     let Ok(threshold) = Threshold::new(level) else { return };
     let model = peer.model();
     let stats = peer.stats();
-    let horizon = model.horizon(stats, &threshold);
+    let timeout = model.timeout(stats, &threshold);
 
-    if horizon < u64::MAX {
-        let at = model.phi(stats, horizon);
-        assert!(at >= level, "φ is {at} at the horizon {horizon} of {level}");
-        let before = if horizon == 0 { -1.0 } else { model.phi(stats, grain::coarse(horizon - 1)) };
-        assert!(before < level, "φ is {before} before the horizon {horizon} of {level}");
+    if timeout < u64::MAX {
+        let at = model.phi(stats, timeout);
+        assert!(at >= level, "φ is {at} at the timeout {timeout} of {level}");
+        let before = if timeout == 0 { -1.0 } else { model.phi(stats, grain::coarse(timeout - 1)) };
+        assert!(before < level, "φ is {before} before the timeout {timeout} of {level}");
     } else {
         let end = model.phi(stats, u64::MAX - grain::grain(u64::MAX));
-        assert!(end < level, "φ of {level} has no horizon, but gets to {end}");
+        assert!(end < level, "φ of {level} has no timeout, but gets to {end}");
     }
 
-    let deadline = peer.last().and_then(|last| last.as_nanos().checked_add(horizon));
-    assert_eq!(peer.deadline(&threshold).map(Time::as_nanos), deadline);
+    let deadline = peer.deadline(&threshold).map(Time::as_nanos);
+    if let Some(last) = peer.last_heartbeat() {
+        assert_eq!(deadline, last.as_nanos().checked_add(timeout));
+    }
 
     let expected = model.expected(stats);
     assert!(expected.is_finite(), "the next one is expected after {expected}");

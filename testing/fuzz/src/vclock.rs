@@ -3,7 +3,8 @@
 use core::fmt::Debug;
 
 use quorate_vclock::{
-    CausalContext, CausalMessage, DenseClock, DotRange, HlcStamp, LamportStamp, Siblings, VClock,
+    CausalContext, DenseClock, DotRange, HlcStamp, LamportStamp, Siblings, VClock,
+    delivery::CausalMessage,
     itc::{self, Stamp},
     shiviz::{Execution, Log, write_event},
     wire::{Actor, Limits, Wire},

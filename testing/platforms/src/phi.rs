@@ -54,7 +54,7 @@ pub(crate) fn models(digest: &mut Digest) {
 }
 
 fn detect<M: Model>(digest: &mut Digest, model: M) {
-    let mut detector = Detector::new(model);
+    let mut detector = Detector::new(model, Time::ZERO);
     let threshold = Threshold::new(8.0).unwrap();
     for arrival in Trace::new(TraceConfig::wan(), 7).unwrap().take(300) {
         digest.debug(&detector.stamped(arrival.at, arrival.stamp));

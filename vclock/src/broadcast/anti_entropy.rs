@@ -89,7 +89,7 @@ impl Broadcast {
         out: &mut OutboxOf<Self>,
     ) -> bool {
         if birth == 0 || delivered.len() > self.config.clock_len_max() {
-            self.counters.nonsense += 1;
+            self.counters.invalid += 1;
             return false;
         }
         let known = self.births.get(&from).copied().unwrap_or(0);
@@ -123,7 +123,7 @@ impl Broadcast {
     pub(super) fn on_want(&mut self, from: NodeId, want: &Want, out: &mut OutboxOf<Self>) {
         let Want { ranges, cut } = want;
         if ranges.len() > RANGES_MAX || cut.len() > self.config.clock_len_max() {
-            self.counters.nonsense += 1;
+            self.counters.invalid += 1;
             return;
         }
 
@@ -200,11 +200,11 @@ impl Broadcast {
         for entry in entries {
             let bytes = entry_bytes(&entry);
             if !self.is_valid(&entry) {
-                self.counters.nonsense += 1;
+                self.counters.invalid += 1;
                 continue;
             }
             if self.has_entry(&entry.dot) {
-                self.counters.repeated += 1;
+                self.counters.duplicates += 1;
                 self.requests.on_duplicate();
                 self.note_duplicate(from, entry.dot);
                 continue;

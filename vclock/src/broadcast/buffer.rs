@@ -3,7 +3,10 @@
 use alloc::vec::Vec;
 
 use super::entry::{Entry, Origin, entry_bytes};
-use crate::{CausalBuffer, CausalMessage, Dot, Received, VClock};
+use crate::{
+    CausalBuffer, Dot, VClock,
+    delivery::{CausalMessage, Received},
+};
 
 /// Which stored messages are delivered, and which wait for their causes.
 #[derive(Clone, Debug)]

@@ -5,7 +5,7 @@ use bytes::Bytes;
 use quorate_machine::NodeId;
 
 use super::members::Members;
-use crate::{CausalMessage, Dot, DotRange, VClock};
+use crate::{Dot, DotRange, VClock, delivery::CausalMessage};
 
 /// The sender of a message: a node and its incarnation. A node that has lost its disk starts a new
 /// incarnation.

@@ -26,7 +26,7 @@ pub enum Record {
 
 /// The durable state of a node: the result of applying all its records.
 #[derive(Clone, Debug, Default, PartialEq)]
-#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[cfg_attr(feature = "serde", derive(serde::Serialize))]
 pub struct Image {
     pub(super) origin: Option<Origin>,
     pub(super) snapshot: Option<Arc<Snapshot>>,
@@ -68,8 +68,7 @@ impl Image {
                 self.insert(entries);
             }
             Record::Pruned(base) => {
-                let cut = self.snapshot.as_ref().map_or_else(VClock::new, |snapshot| snapshot.cut.clone());
-                if !cut.descends(&base) {
+                if !self.snapshot_includes(&base) {
                     return Err(RecordError::PrunedTooMuch);
                 }
                 self.entries.retain(|dot, _| !base.contains(dot));
@@ -77,6 +76,14 @@ impl Image {
             }
         }
         Ok(())
+    }
+
+    /// Whether the snapshot includes all messages of the clock.
+    pub(super) fn snapshot_includes(&self, clock: &VClock<Origin>) -> bool {
+        match &self.snapshot {
+            Some(snapshot) => snapshot.cut.descends(clock),
+            None => clock.is_empty(),
+        }
     }
 
     fn insert(&mut self, entries: Vec<Arc<Entry>>) {

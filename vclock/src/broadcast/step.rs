@@ -60,7 +60,7 @@ impl Broadcast {
             Message::Data { .. } | Message::Snapshot { .. } => false,
         };
         if !is_contact_ahead && !self.is_peer(from) {
-            self.counters.strangers += 1;
+            self.counters.non_members += 1;
             return;
         }
 

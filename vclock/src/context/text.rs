@@ -4,7 +4,10 @@ use alloc::collections::BTreeMap;
 use core::{num::NonZeroU64, str::FromStr};
 
 use super::{CausalContext, Seen};
-use crate::{TextError, TextMistake, text::Scanner};
+use crate::{
+    error::{TextError, TextMistake},
+    text::Scanner,
+};
 
 /// The maximum number of events in all ranges of one text. A few characters can describe a range whose bitmap
 /// takes gigabytes.

@@ -62,7 +62,7 @@ impl HlcStamp {
     /// let packed = stamp.pack(EPOCH)?;
     /// assert_eq!(packed, (122_163_200_000 << 16) + 3);
     /// assert_eq!(HlcStamp::unpack(packed, EPOCH)?, stamp);
-    /// # Ok::<(), quorate_vclock::PackError>(())
+    /// # Ok::<(), quorate_vclock::error::PackError>(())
     /// ```
     ///
     /// # Errors

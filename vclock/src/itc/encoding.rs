@@ -71,7 +71,8 @@ impl Stamp {
         bits.finish()
     }
 
-    /// Decodes the result of [`encode`](Self::encode). Allocates memory in proportion to the input only.
+    /// Decodes the result of [`encode`](Self::encode). Allocates memory in proportion to the input only. The
+    /// stamp keeps the limits.
     ///
     /// # Errors
     /// If the bytes are not the encoding of a stamp within the limits.
@@ -79,7 +80,7 @@ impl Stamp {
         let mut decoder = Decoder { bits: Reader::new(bytes), bytes: bytes.len(), limits };
         let id = decoder.id()?;
         let history = decoder.history()?;
-        let stamp = Self { id, history };
+        let stamp = Self { id, history, limits };
 
         let canonical = stamp.encode();
         if canonical == bytes {

@@ -5,7 +5,10 @@ use super::{
     Limits, Stamp,
     tree::{Builder, Tree},
 };
-use crate::{TextError, TextMistake, text::Scanner};
+use crate::{
+    error::{TextError, TextMistake},
+    text::Scanner,
+};
 
 /// In the notation of the paper: `((1, 0), (0, 1, 0))` is the id and the history.
 impl fmt::Display for Stamp {
@@ -67,7 +70,7 @@ impl FromStr for Stamp {
         comma(&mut scanner)?;
         let history = read_tree(&mut scanner, true)?;
         scanner.expect(')')?;
-        scanner.end(Self { id, history })
+        scanner.end(Self { id, history, limits: Limits::default() })
     }
 }
 

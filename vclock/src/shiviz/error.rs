@@ -1,6 +1,6 @@
 use thiserror::Error;
 
-use crate::TextError;
+use crate::error::TextError;
 
 /// Why a text is not a valid log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]

@@ -2,8 +2,8 @@
 
 use alloc::string::String;
 
-use super::{LogError, LogMistake};
-use crate::{VClock, text::read_json};
+use super::{LogError, LogMistake, json::read_json};
+use crate::VClock;
 
 /// Whether an event's text is before or after its clock, and whether it has a line of its own.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

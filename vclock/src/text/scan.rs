@@ -116,7 +116,7 @@ impl<'a> Scanner<'a> {
     }
 
     /// An actor and its counter.
-    pub(super) fn entry(&mut self) -> Result<(String, u64), TextError> {
+    pub(crate) fn entry(&mut self) -> Result<(String, u64), TextError> {
         let quoted = self.starts_with('"');
         let name = if quoted { self.quoted()? } else { self.unquoted_name()?.to_owned() };
         self.space();

@@ -4,7 +4,7 @@ use alloc::{string::String, vec::Vec};
 use core::str;
 
 use super::{Actor, DecodeError, Malformed, Reader, Wire, put_varint, varint_len};
-use crate::{CausalMessage, Dot, VClock};
+use crate::{Dot, VClock, delivery::CausalMessage};
 
 /// Reads bytes of any length. The limits apply only to actors.
 fn bytes<'a>(reader: &mut Reader<'a>) -> Result<&'a [u8], DecodeError> {

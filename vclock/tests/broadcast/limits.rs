@@ -102,7 +102,7 @@ fn a_message_of_a_peer_is_invalid_exactly_if_it_exceeds_a_limit() {
         let invalid = [limit, limit + 1].map(|len| {
             let mut rig = Rig::new(small);
             rig.receive(message(len));
-            rig.node.counters().nonsense
+            rig.node.counters().invalid
         });
         assert_eq!(invalid, [0, 1], "{name}");
     }

@@ -273,7 +273,7 @@ pub(crate) fn a_snapshot_that_would_lose_delivered_messages_is_not_installed_wit
     assert_eq!(*rig.node.delivered(), [(origin(ONE), 1), (origin(TWO), 1)].into_iter().collect());
 
     assert_eq!(rig.receive(offer(vec![])), [], "it has nothing new");
-    assert_eq!((rig.node.counters().full, rig.node.counters().repeated), (1, 1));
+    assert_eq!((rig.node.counters().full, rig.node.counters().duplicates), (1, 1));
 }
 
 #[test]
@@ -292,15 +292,15 @@ fn early_messages_wait_and_invalid_ones_are_counted() {
         ("a message of incarnation 0", single(unborn, Content::Admit(TWO))),
         ("a digest of incarnation 0", unborn_digest),
     ] {
-        let invalid = rig.node.counters().nonsense;
+        let invalid = rig.node.counters().invalid;
         rig.receive(message);
-        assert_eq!(rig.node.counters().nonsense, invalid + 1, "{name}");
+        assert_eq!(rig.node.counters().invalid, invalid + 1, "{name}");
     }
 
     rig.receive(data(1, &[], "first"));
     rig.receive_from(NodeId(9), data(3, &[], "strange"));
     let counters = rig.node.counters();
-    assert_eq!((counters.repeated, counters.nonsense, counters.strangers), (1, 4, 1));
+    assert_eq!((counters.duplicates, counters.invalid, counters.non_members), (1, 4, 1));
 }
 
 /// Otherwise a link that holds one message at a time would lose the requested messages again and again.
@@ -402,7 +402,8 @@ fn foreign_and_contradictory_journals_are_rejected() {
     let pruned = Record::Pruned(VClock::from([(origin(ONE), 1)]));
     let rejected = Broadcast::absorb(&mut image, pruned);
     assert_eq!(rejected, Err(RecoverError::Record(RecordError::PrunedTooMuch)));
-    let recovered = Broadcast::recover(Config::new(ONE, vec![]), image, Seed::from_parts(0, 0), Time::ZERO);
+    let recovered =
+        Broadcast::recover(Config::new(ONE, vec![ONE]), image, Seed::from_parts(0, 0), Time::ZERO);
     assert_eq!(recovered.err(), Some(RecoverError::Foreign { found: TWO, expected: ONE }));
 }
 

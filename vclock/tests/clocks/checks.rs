@@ -77,17 +77,20 @@ fn small_clocks_are_a_distributive_lattice() {
             assert_eq!(a_and_b, meet(b, a));
             assert_eq!(join(a, &a_and_b), *a, "with {b}");
             assert_eq!(meet(a, &a_or_b), *a, "with {b}");
-            assert_eq!(a.compare(b), b.compare(a).reversed(), "{a}, {b}");
+            assert_eq!(
+                a.compare(b).ordering(),
+                b.compare(a).ordering().map(std::cmp::Ordering::reverse),
+                "{a}, {b}"
+            );
             assert_eq!(a == b, a.descends(b) && b.descends(a), "{a}, {b}");
             assert!(a.descends(&a_and_b) && a_or_b.descends(a), "{a}, {b}");
-            assert!(a.descends_all([]), "{a}");
 
             for c in &clocks {
                 assert_eq!(join(&a_or_b, c), join(a, &join(b, c)), "{a}, {b}, {c}");
                 assert_eq!(meet(&a_and_b, c), meet(a, &meet(b, c)), "{a}, {b}, {c}");
                 assert_eq!(meet(&a_or_b, c), join(&meet(a, c), &meet(b, c)), "{a}, {b}, {c}");
                 assert_eq!(a.descends(c) && b.descends(c), a_and_b.descends(c), "{a}, {b}, {c}");
-                assert_eq!(a.descends_all([b, c]), a.descends(&join(b, c)), "{a}, {b}, {c}");
+                assert_eq!(a.descends(b) && a.descends(c), a.descends(&join(b, c)), "{a}, {b}, {c}");
                 if a.descends(b) && b.descends(c) {
                     assert!(a.descends(c), "{a}, {b}, {c}");
                 }

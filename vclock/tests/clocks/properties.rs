@@ -63,9 +63,6 @@ impl Lattice for Clocks {
     fn join(&self, a: &VClock<u8>, b: &VClock<u8>) -> VClock<u8> {
         let mut join = a.clone();
         join.merge(b);
-        let mut owned = a.clone();
-        owned.merge_owned(b.clone());
-        assert_eq!(join, owned);
         join
     }
 }

@@ -4,7 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_machine::Rng;
 use quorate_sim::depth;
-use quorate_vclock::{CausalBuffer, CausalMessage, Dot, DotRange, MatrixClock, Received, VClock};
+use quorate_vclock::{
+    CausalBuffer, Dot, DotRange, MatrixClock, VClock,
+    delivery::{CausalMessage, Received},
+};
 
 type Message = CausalMessage<u8, u64>;
 
@@ -179,7 +182,10 @@ pub(crate) fn the_stable_clock_is_the_minimum_of_all_rows() {
                 }
             }
 
-            let all = VClock::meet_all(rows.values()).unwrap_or_else(|| stable.clone());
+            let mut all = rows.values().next().unwrap_or(&stable).clone();
+            for row in rows.values() {
+                all.meet(row);
+            }
             assert!(
                 matrix.stable().descends(&stable),
                 "seed {seed}: {} was stable, now {}",

@@ -31,3 +31,40 @@ fn invalid_settings_are_rejected() {
     let error = from_str::<Config>(r#"{"id": 1}"#).unwrap_err();
     assert!(error.to_string().contains("missing field `founders`"));
 }
+
+#[test]
+fn an_omitted_limit_follows_those_that_it_depends_on() {
+    let defaults = read("").unwrap();
+    assert_eq!((defaults.members_max, defaults.origins_max), (64, 1024));
+    assert_eq!((defaults.batch_bytes_max, defaults.store_bytes_max), (1088 << 10, 256 << 20));
+
+    let large = read(r#", "payload_bytes_max": 4194304"#).unwrap();
+    assert!(large.batch_bytes_max > 4 << 20 && large.store_bytes_max > 512 << 20, "{large:?}");
+    assert_eq!(read(r#", "payload_bytes_max": 100, "members_max": 2000"#).unwrap().origins_max, 2000);
+    assert_eq!(Config::new(NodeId(1), (1..=100).map(NodeId).collect()).members_max, 100);
+
+    // A smaller payload lowers nothing, because peers may still have the default.
+    let small = read(r#", "payload_bytes_max": 100"#).unwrap();
+    assert_eq!(small, Config { payload_bytes_max: 100, ..defaults });
+
+    let error = read(r#", "payload_bytes_max": 4194304, "batch_bytes_max": 4194304"#).unwrap_err();
+    assert!(error.contains("too small"), "{error}");
+}
+
+#[test]
+fn an_empty_value_is_an_error() {
+    let defaults = serde_json::to_value(read("").unwrap()).unwrap();
+    for field in defaults.as_object().unwrap().keys() {
+        let mut file = format!("{field}:\n");
+        for (required, value) in [("id", "1"), ("founders", "[1]")] {
+            if required != field {
+                file = format!("{file}{required}: {value}\n");
+            }
+        }
+        let error = yaml_serde::from_str::<Config>(&file).unwrap_err().to_string();
+        assert!(error.starts_with(field), "{file}: {error}");
+    }
+
+    let error = from_str::<Config>(r#"{"id": 1, "founders": []}"#).unwrap_err().to_string();
+    assert!(error.contains("`founders` must list the initial members"), "{error}");
+}

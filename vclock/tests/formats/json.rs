@@ -31,9 +31,6 @@ fn values_round_trip() {
     let mut many = DenseClock::<40>::new();
     many.increment(39).unwrap();
     comes_back(&many, &format!("[{}1]", "0,".repeat(39)));
-    let mut short = VClock::from([(1_u8, 5), (2, 1), (3, 3)]);
-    let pruned = short.truncate_lossy(1, |dot| dot.counter);
-    comes_back(&pruned, r#"{"dropped":{"2":1,"3":3}}"#);
 }
 
 #[test]
@@ -111,4 +108,24 @@ fn a_zero_counter_is_no_entry_in_json_as_in_text() {
         assert_eq!(clock.to_string(), expected);
         assert_eq!(json.parse(), Ok(clock));
     }
+}
+
+#[test]
+fn an_image_that_no_records_could_give_is_rejected() {
+    use quorate_vclock::broadcast::Image;
+    use serde_json::{from_value, json};
+
+    let origin = json!({"node": 1, "birth": 1});
+    let dot = |counter: u64| json!({"actor": origin, "counter": counter});
+    let entry = json!({"dot": dot(2), "after": {}, "payload": {"Admit": 2}});
+    let snapshot = json!({"cut": [[origin, 2]], "members": {"changes": {}}, "state": []});
+    let read = |base: u64, key: u64| {
+        let image = json!({"origin": origin, "snapshot": snapshot, "base": [[origin, base]], "entries": [[dot(key), entry]]});
+        from_value::<Image>(image).map_err(|error| error.to_string())
+    };
+
+    assert_eq!(read(1, 2).unwrap().entries().count(), 1);
+    assert!(read(1, 3).unwrap_err().contains("is stored as"));
+    assert!(read(2, 2).unwrap_err().contains("both stored and dropped"));
+    assert!(read(3, 2).unwrap_err().contains("that the snapshot does not include"));
 }

@@ -5,9 +5,10 @@ use std::{net::Ipv4Addr, sync::Arc};
 use quorate_machine::{Durable, NodeId};
 use quorate_sim::harness::formats::{Adjacent, Untagged, Value, round_trips, through_json};
 use quorate_vclock::{
-    BloomClock, CausalContext, CausalMessage, Causality, DenseClock, Dot, DotRange, HlcStamp, Lamport,
-    LamportStamp, Siblings, VClock,
+    BloomClock, CausalContext, Causality, DenseClock, Dot, DotRange, HlcStamp, Lamport, LamportStamp,
+    Siblings, VClock,
     broadcast::{Broadcast, Content, Image, Members, Message, Origin, Record, Snapshot},
+    delivery::CausalMessage,
     itc::Stamp,
 };
 use serde::{Deserialize, Serialize};
@@ -20,13 +21,11 @@ fn clock_round_trips<A: Value + Ord>(actors: [A; 2]) {
 
 fn all_maps_round_trip<A: Value + Ord>(actors: [A; 2]) {
     clock_round_trips(actors.clone());
-    let mut clock: VClock<A> = actors.iter().cloned().zip([1, u64::MAX]).collect();
     let dots = actors.clone().map(|actor| Dot::new(actor, 3).unwrap());
     let mut siblings = Siblings::new();
     for actor in actors {
         siblings.update(&VClock::new(), actor, "a value".to_owned()).unwrap();
     }
-    round_trips(clock.truncate_lossy(1, |dot| dot.counter));
     round_trips(CausalContext::from_iter(dots));
     round_trips(siblings);
 }

@@ -45,11 +45,10 @@ fn assert_denotes(context: &Context, set: &Dots) {
     assert_eq!(pairs(context.ranges()), set.iter().copied().collect::<Vec<_>>());
     let ours: Vec<_> = context.ranges().map(|run| (*run.actor, run.first.get(), run.last.get())).collect();
     assert_eq!(ours, runs(set));
-    assert_eq!(pairs(context.exceptions()), missing(set));
+    assert_eq!(pairs(context.gaps()), missing(set));
     assert_eq!(context.total(), set.len() as u128);
     assert_eq!(context.len(), set.iter().map(|(actor, _)| actor).collect::<BTreeSet<_>>().len());
     assert_eq!(context.is_empty(), set.is_empty());
-    assert_eq!(context.is_contiguous(), missing(set).is_empty());
 
     let floors = runs(set).into_iter().filter(|(_, first, _)| *first == 1);
     assert_eq!(context.floor(), floors.map(|(actor, _, last)| (actor, last)).collect());

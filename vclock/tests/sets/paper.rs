@@ -1,7 +1,7 @@
 //! Dotted version vectors (Preguiça et al. 2012): the purpose of each operation, and the flaws of other
 //! designs.
 
-use quorate_vclock::{Causality, Dot, Siblings, UpdateError, VClock};
+use quorate_vclock::{Causality, Dot, Siblings, VClock, error::UpdateError};
 
 type Key = Siblings<&'static str, &'static str>;
 
@@ -151,7 +151,7 @@ fn a_rejected_write_comes_back() {
     assert_eq!(refused, UpdateError::Overflow { value: "v" });
     assert_eq!(refused.into_value(), "v");
     let refused = key.update(&VClock::from([("b", 3)]), "b", "v").unwrap_err();
-    assert_eq!(refused, UpdateError::Amnesia { value: "v", held: 0, named: 3 });
+    assert_eq!(refused, UpdateError::DataLoss { value: "v", held: 0, named: 3 });
     assert_eq!(key, before);
 }
 

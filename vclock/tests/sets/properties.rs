@@ -172,7 +172,7 @@ impl Coded for Keys {
         if !value.descends(&again) {
             again = Siblings::new();
         }
-        again.sync_owned(value.clone());
+        again.sync(value);
         again
     }
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use quorate_machine::Rng;
 use quorate_sim::depth;
-use quorate_vclock::{Dot, Siblings, UpdateError, VClock};
+use quorate_vclock::{Dot, Siblings, VClock, error::UpdateError};
 
 use crate::common::causality;
 
@@ -108,10 +108,7 @@ impl Key {
     fn sync(&mut self, from: usize, to: usize) {
         let ours = self.ours[from].clone();
         let oracle = self.oracle[from].clone();
-        let mut owned = self.ours[to].clone();
-        owned.sync_owned(ours.clone());
         self.ours[to].sync(&ours);
-        assert_eq!(owned, self.ours[to]);
         self.oracle[to].sync(&oracle);
         self.agree(to);
     }
@@ -231,7 +228,7 @@ pub(crate) fn a_replica_that_forgot_does_not_repeat_a_dot() {
     let read = elsewhere.context();
     let mut lost = Siblings::new();
     let refused = lost.update(&read, old, "v6");
-    assert_eq!(refused, Err(UpdateError::Amnesia { value: "v6", held: 0, named: 5 }));
+    assert_eq!(refused, Err(UpdateError::DataLoss { value: "v6", held: 0, named: 5 }));
     assert_eq!(lost, Siblings::new());
     assert!(
         lost.remembers(&old, &elsewhere.context()).is_err(),

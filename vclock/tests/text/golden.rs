@@ -2,7 +2,8 @@
 
 use quorate_machine::NodeId;
 use quorate_vclock::{
-    CausalContext, CausalMessage, DenseClock, Dot, DotRange, HlcStamp, LamportStamp, Siblings, VClock,
+    CausalContext, DenseClock, Dot, DotRange, HlcStamp, LamportStamp, Siblings, VClock,
+    delivery::CausalMessage,
     wire::{DecodeError, Limits, Malformed, Wire},
 };
 

@@ -9,10 +9,12 @@ use std::{
 use quorate_machine::{NodeId, Rng};
 use quorate_sim::{depth::scaled, harness::pick};
 use quorate_vclock::{
-    CausalContext, Dot, DotRange, HlcStamp, LamportStamp, TextError,
-    TextMistake::{self, *},
-    VClock,
+    CausalContext, Dot, DotRange, HlcStamp, LamportStamp, VClock,
     broadcast::Origin,
+    error::{
+        TextError,
+        TextMistake::{self, *},
+    },
     itc::{Limits, Stamp},
 };
 

@@ -1,7 +1,8 @@
 //! Logs in the forms that programs and people write.
 
 use quorate_vclock::{
-    TextMistake, VClock,
+    VClock,
+    error::TextMistake,
     shiviz::{Event, Execution, Log, LogError, LogMistake, Rule, write_event},
 };
 
@@ -125,7 +126,7 @@ fn errors_have_a_line() {
         (line, mistake)
     };
     let clock = |line, column, mistake| {
-        let text = quorate_vclock::TextError { column, mistake };
+        let text = quorate_vclock::error::TextError { column, mistake };
         (line, LogMistake::Clock(text))
     };
     assert_eq!(refused(""), (1, LogMistake::Empty));

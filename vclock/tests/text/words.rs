@@ -1,6 +1,9 @@
 //! Clocks as text.
 
-use quorate_vclock::{TextError, TextMistake, VClock};
+use quorate_vclock::{
+    VClock,
+    error::{TextError, TextMistake},
+};
 
 fn read(text: &str) -> Result<String, (usize, TextMistake)> {
     let clock: Result<VClock<String>, TextError> = text.parse();

@@ -8,7 +8,8 @@ use quorate_sim::laws::{
 use quorate_vclock::{BloomCausality, BloomClock};
 
 #[test]
-fn a_clock_with_one_counter_reports_a_high_false_positive_rate() -> Result<(), quorate_vclock::Overflow> {
+fn a_clock_with_one_counter_reports_a_high_false_positive_rate() -> Result<(), quorate_vclock::error::Overflow>
+{
     let mut left = BloomClock::<1, 1>::new();
     let mut right = BloomClock::new();
     left.increment(b"a")?;
@@ -17,14 +18,13 @@ fn a_clock_with_one_counter_reports_a_high_false_positive_rate() -> Result<(), q
     right.increment(b"c")?;
     assert_eq!(left.compare(&right), BloomCausality::ProbablyBefore { mistaken: 1.0 });
     assert_eq!(right.compare(&left), BloomCausality::ProbablyAfter { mistaken: 1.0 });
-    assert!(right.certainly_not_before(&left));
     Ok(())
 }
 
 /// An event increments one counter in each block. Which ones must never change, because other processes use
 /// the same ones.
 #[test]
-fn an_event_raises_one_counter_of_each_block() -> Result<(), quorate_vclock::Overflow> {
+fn an_event_raises_one_counter_of_each_block() -> Result<(), quorate_vclock::error::Overflow> {
     let mut clock = BloomClock::<24, 3>::new();
     for event in 0..100_u32 {
         clock.increment(&event.to_be_bytes())?;

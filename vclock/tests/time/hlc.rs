@@ -1,6 +1,6 @@
 use quorate_machine::Rng;
 use quorate_sim::depth;
-use quorate_vclock::{Hlc, HlcError, HlcStamp, PackError};
+use quorate_vclock::{Hlc, HlcError, HlcStamp, error::PackError};
 
 use crate::common::hash;
 

@@ -170,32 +170,37 @@ fn the_last_counter_is_not_passed() -> Result<(), Box<dyn Error>> {
 #[test]
 fn an_operation_beyond_a_limit_is_rejected_without_effect() -> Result<(), Box<dyn Error>> {
     let limits = Limits { nodes_max: 5, depth_max: 2 };
-    let (a, mut b) = Stamp::seed().fork_within(limits)?;
-    let (mut c, mut d) = a.fork_within(limits)?;
-    assert_eq!(c.clone().fork_within(limits), Err(ForkError::TooLarge { stamp: c.clone(), limits }));
+    let (a, mut b) = Stamp::seed().with_limits(limits).fork()?;
+    let (mut c, mut d) = a.fork()?;
+    assert_eq!(c.clone().fork(), Err(ForkError::TooLarge { stamp: c.clone(), limits }));
     for (nodes_max, depth_max, fits) in [(7, 3, true), (6, 3, false), (7, 2, false)] {
-        let forked = c.clone().fork_within(Limits { nodes_max, depth_max });
+        let forked = c.clone().with_limits(Limits { nodes_max, depth_max }).fork();
         assert_eq!(forked.is_ok(), fits, "{nodes_max} nodes and a depth of {depth_max}");
     }
     let before = c.clone();
     let small = Limits { nodes_max: 4, ..limits };
-    assert_eq!(c.event_within(small), Err(EventError::TooLarge { nodes_max: 4 }));
+    c = c.with_limits(small);
+    assert_eq!(c.event(), Err(EventError::TooLarge { nodes_max: 4 }));
     assert_eq!(c, before);
+    c = c.with_limits(limits);
     for stamp in [&mut b, &mut c, &mut d] {
         for _ in 0..2 {
-            stamp.event_within(limits)?;
+            stamp.event()?;
         }
     }
-    b.event_within(Limits { nodes_max: 1, ..limits })?; // it adds no node
-    d.event_within(limits)?;
+    b = b.with_limits(Limits { nodes_max: 1, ..limits });
+    b.event()?; // it adds no node
+    d.event()?;
     let before = b.clone();
-    assert_eq!(b.merge_within(&c, Limits { nodes_max: 3, ..limits }), Err(TooLarge { nodes_max: 3 }));
+    b = b.with_limits(Limits { nodes_max: 3, ..limits });
+    assert_eq!(b.merge(&c), Err(TooLarge { nodes_max: 3 }));
     assert_eq!(b, before);
-    assert_eq!(b.clone().merge_within(&c, limits), Ok(()), "the history has exactly five nodes");
-    let refused = c.clone().join_within(b.clone(), Limits { nodes_max: 4, ..limits });
+    assert_eq!(b.clone().with_limits(limits).merge(&c), Ok(()), "the history has exactly five nodes");
+    let refused = c.clone().with_limits(small).join(b.clone());
     assert_eq!(refused, Err(JoinError::TooLarge { left: c.clone(), right: b.clone(), nodes_max: 4 }));
-    let joined = c.join_within(b, limits)?;
+    let joined = c.join(b)?;
     let bytes = joined.encode();
+    assert_eq!(Stamp::decode(&bytes, Limits::default()).as_ref(), Ok(&joined), "equality ignores the limits");
     assert_eq!(Stamp::decode(&bytes, limits), Ok(joined));
     let decode = |nodes_max, depth_max| Stamp::decode(&bytes, Limits { nodes_max, depth_max });
     assert!(matches!(decode(4, 2), Err(DecodeError::TooManyNodes { max: 4, .. })));
@@ -221,14 +226,14 @@ fn very_deep_stamps_are_rejected_or_handled_without_a_stack_overflow() -> Result
     let mut stamp = Stamp::decode(&deep, limits)?;
     assert_eq!(stamp.depth(), levels);
     let before = stamp.peek();
-    stamp.event_within(limits)?;
+    stamp.event()?;
     assert_eq!(stamp.compare(&before), Causality::After);
     assert_eq!(Stamp::decode(&stamp.encode(), limits), Ok(stamp.clone()));
     assert!(stamp.to_string().ends_with(&")".repeat(levels)));
-    let (mut left, right) = stamp.clone().fork_within(limits)?;
-    left.event_within(limits)?;
+    let (mut left, right) = stamp.clone().fork()?;
+    left.event()?;
     assert_eq!(left.compare(&right), Causality::After);
-    let joined = left.join_within(right, limits)?;
+    let joined = left.join(right)?;
     assert_eq!(joined.compare(&stamp), Causality::After);
     Ok(())
 }

@@ -1,4 +1,4 @@
-use quorate_vclock::{Lamport, LamportStamp, Overflow};
+use quorate_vclock::{Lamport, LamportStamp, error::Overflow};
 
 #[test]
 fn the_last_time_is_used_once_and_then_rejected() {

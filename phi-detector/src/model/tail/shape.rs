@@ -87,9 +87,9 @@ impl Shape {
         silence.saturating_sub(lost.saturating_mul(self.beat()))
     }
 
-    /// φ after a silence of this length: the greatest value whose horizon has been reached.
+    /// φ after a silence of this length: the greatest value whose timeout has been reached.
     ///
-    /// The horizon of Φ consists of its horizon without losses, and of the shortest run of losses that is as
+    /// The timeout of Φ consists of its timeout without losses, and of the shortest run of losses that is as
     /// improbable as Φ. So φ is the maximum of `min(φ without j beats, φ of more than j losses)` over all j.
     /// The first value decreases with j and the second increases, so the maximum is where they meet, or one
     /// before.
@@ -114,7 +114,7 @@ impl Shape {
     }
 
     /// The shortest silence whose φ is at least that of the threshold.
-    pub(super) fn horizon(&self, threshold: &Threshold) -> u64 {
+    pub(super) fn timeout(&self, threshold: &Threshold) -> u64 {
         let lost = self.losses.map_or(0, |losses| losses.least(threshold.phi()));
         let reaches = |silence| {
             let silence = self.without(silence, lost);

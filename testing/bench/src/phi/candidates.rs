@@ -24,7 +24,7 @@ pub trait AnyDetector: Debug {
 
     /// The silence after which it reaches a threshold, if the last heartbeat came at `last`. The default is a
     /// binary search.
-    fn horizon(&mut self, last: u64, threshold: &Threshold) -> u64 {
+    fn timeout(&mut self, last: u64, threshold: &Threshold) -> u64 {
         let mut below = 0;
         let mut reaches = SILENCE_MAX;
         while reaches - below > RESOLUTION {
@@ -70,25 +70,32 @@ const fn with_search(name: &'static str, new: fn(&Setting) -> Box<dyn AnyDetecto
 pub fn candidates() -> Vec<Candidate> {
     vec![
         Candidate { is_phi: false, ..own("fixed timeout", |setting| Box::new(FixedTimeout::new(setting))) },
-        own("Normal", |setting| Box::new(Stamped(Detector::new(normal(setting))))),
+        own("Normal", |setting| Box::new(Stamped(Detector::new(normal(setting), Time::ZERO)))),
         own("Normal, a pause of one interval", |setting| {
             let model = normal(setting).with_pause(setting.interval).expect("the pause is valid");
-            Box::new(Stamped(Detector::new(model)))
+            Box::new(Stamped(Detector::new(model, Time::ZERO)))
         }),
-        own("Normal, decaying", |setting| Box::new(Stamped(Detector::new(decaying(setting))))),
-        own("Tail, with sequence numbers", |setting| Box::new(Stamped(Detector::new(tail(setting))))),
-        own("Tail", |setting| Box::new(Unnumbered(Detector::new(tail(setting))))),
-        Candidate { is_phi: false, ..own("Chen", |setting| Box::new(Stamped(Detector::new(chen(setting))))) },
+        own("Normal, decaying", |setting| Box::new(Stamped(Detector::new(decaying(setting), Time::ZERO)))),
+        own("Tail, with sequence numbers", |setting| {
+            Box::new(Stamped(Detector::new(tail(setting), Time::ZERO)))
+        }),
+        own("Tail", |setting| Box::new(Unnumbered(Detector::new(tail(setting), Time::ZERO)))),
+        Candidate {
+            is_phi: false,
+            ..own("Chen", |setting| Box::new(Stamped(Detector::new(chen(setting), Time::ZERO))))
+        },
         Candidate {
             is_phi: false,
             ..own("Chen, two windows", |setting| {
-                Box::new(Stamped(Detector::new(chen(setting).two_windows())))
+                Box::new(Stamped(Detector::new(chen(setting).two_windows(), Time::ZERO)))
             })
         },
-        own("Exponential", |setting| Box::new(Stamped(Detector::new(exponential(setting))))),
-        with_search("Akka's formula", |setting| Box::new(Logistic(Detector::new(normal(setting))))),
+        own("Exponential", |setting| Box::new(Stamped(Detector::new(exponential(setting), Time::ZERO)))),
+        with_search("Akka's formula", |setting| {
+            Box::new(Logistic(Detector::new(normal(setting), Time::ZERO)))
+        }),
         with_search("chitchat's formula", |setting| {
-            Box::new(MeanRatio(Detector::new(exponential(setting).with_weight(5))))
+            Box::new(MeanRatio(Detector::new(exponential(setting).with_weight(5), Time::ZERO)))
         }),
         with_search("phi-accrual-failure-detector", |setting| {
             let deviation_min = Duration::from_millis(1);
@@ -146,8 +153,8 @@ impl<M: Model> AnyDetector for Stamped<M> {
         self.0.phi(Time::from_nanos(now))
     }
 
-    fn horizon(&mut self, _: u64, threshold: &Threshold) -> u64 {
-        self.0.model().horizon(self.0.stats(), threshold)
+    fn timeout(&mut self, _: u64, threshold: &Threshold) -> u64 {
+        self.0.model().timeout(self.0.stats(), threshold)
     }
 }
 
@@ -164,8 +171,8 @@ impl<M: Model> AnyDetector for Unnumbered<M> {
         self.0.phi(Time::from_nanos(now))
     }
 
-    fn horizon(&mut self, _: u64, threshold: &Threshold) -> u64 {
-        self.0.model().horizon(self.0.stats(), threshold)
+    fn timeout(&mut self, _: u64, threshold: &Threshold) -> u64 {
+        self.0.model().timeout(self.0.stats(), threshold)
     }
 }
 
@@ -197,7 +204,7 @@ impl AnyDetector for FixedTimeout {
         now.saturating_sub(self.last) as f64 / self.interval
     }
 
-    fn horizon(&mut self, _: u64, threshold: &Threshold) -> u64 {
+    fn timeout(&mut self, _: u64, threshold: &Threshold) -> u64 {
         (threshold.phi() * self.interval) as u64
     }
 }
@@ -214,7 +221,8 @@ impl AnyDetector for Logistic {
     fn phi(&mut self, now: u64) -> f64 {
         let memory = self.0.model().memory();
         let stats = self.0.stats();
-        let silence = self.0.last().map_or(Duration::ZERO, |last| Time::from_nanos(now).since(last));
+        let silence =
+            self.0.last_heartbeat().map_or(Duration::ZERO, |last| Time::from_nanos(now).since(last));
         let deviation = memory.deviation(stats).max(DEVIATION_MIN.as_secs_f64() * 1e9);
 
         let z_score = (silence.as_secs_f64() * 1e9 - memory.mean(stats)) / deviation;

@@ -37,12 +37,12 @@ pub const WATCHERS: [Watcher; 5] = [
     Watcher {
         name: "Normal",
         monitor: Some(|| monitor(normal(100))),
-        poll: |name, rate| poll(name, rate, || Detector::new(normal(100))),
+        poll: |name, rate| poll(name, rate, || Detector::new(normal(100), Time::ZERO)),
     },
     Watcher {
         name: "Normal, decaying",
         monitor: Some(|| monitor(decaying(100))),
-        poll: |name, rate| poll(name, rate, || Detector::new(decaying(100))),
+        poll: |name, rate| poll(name, rate, || Detector::new(decaying(100), Time::ZERO)),
     },
     Watcher {
         name: "phi-accrual-failure-detector",
@@ -95,7 +95,7 @@ fn monitor<M: Model>(model: M) -> f64 {
     let monitor = Monitor::new(config, Seed::from_parts(0, 1), Time::ZERO).expect("a valid configuration");
     let mut node = Stepper::new(monitor);
     for peer in 0..PEERS {
-        let command = Command::Watch { peer: NodeId(peer.into()), duty: Duty::Hear };
+        let command = Command::Watch { peer: NodeId(peer.into()), duty: Duty::Listen };
         node.submit(Time::ZERO, command);
         while node.poll(Time::ZERO).is_some() {}
     }

@@ -2,7 +2,7 @@
 
 use core::{hint::black_box, time::Duration};
 
-use quorate_phi_detector::Detector;
+use quorate_phi_detector::{Detector, Time};
 
 use super::{
     check::TimedDetector,
@@ -23,9 +23,9 @@ pub type SizedDetector = (&'static str, fn(&mut dyn FnMut()));
 
 /// The detectors whose memory is measured.
 pub const SIZED_DETECTORS: [SizedDetector; 6] = [
-    ("Normal, 100", |measure| keep(|| Detector::new(normal(100)), measure)),
-    ("Normal, 1000", |measure| keep(|| Detector::new(normal(1_000)), measure)),
-    ("Normal, decaying", |measure| keep(|| Detector::new(decaying(100)), measure)),
+    ("Normal, 100", |measure| keep(|| Detector::new(normal(100), Time::ZERO), measure)),
+    ("Normal, 1000", |measure| keep(|| Detector::new(normal(1_000), Time::ZERO), measure)),
+    ("Normal, decaying", |measure| keep(|| Detector::new(decaying(100), Time::ZERO), measure)),
     ("phi-accrual-failure-detector, 100", |measure| {
         keep(|| PekkoPort::new(100, DEVIATION_MIN, Duration::ZERO, FIRST_INTERVAL), measure);
     }),

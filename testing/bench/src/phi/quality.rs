@@ -94,7 +94,7 @@ fn count(
     };
     let mut last: Option<Arrival> = None;
     // For each threshold, the silence that reaches it. This is computed only after a sample of the heartbeats.
-    let mut horizons: Vec<u64> = Vec::new();
+    let mut timeouts: Vec<u64> = Vec::new();
 
     for (index, arrival) in trace.enumerate() {
         let now = arrival.at.as_nanos();
@@ -109,17 +109,17 @@ fn count(
         {
             let phi = detector.phi(now.saturating_sub(1).max(previous.at.as_nanos()));
             counts.add_trial(phi, arrival.sent.since(previous.sent), thresholds);
-            if !horizons.is_empty() {
-                counts.add_detection_times(&previous, &arrival, &horizons);
+            if !timeouts.is_empty() {
+                counts.add_detection_times(&previous, &arrival, &timeouts);
             }
         }
 
         detector.receive(now, arrival.stamp);
 
-        horizons.clear();
+        timeouts.clear();
         let is_sampled = (index as u64).is_multiple_of(candidate.sample_every);
         if is_sampled && last.is_some() {
-            horizons.extend(thresholds.iter().map(|threshold| detector.horizon(now, threshold)));
+            timeouts.extend(thresholds.iter().map(|threshold| detector.timeout(now, threshold)));
         }
         last = Some(arrival);
     }
@@ -141,11 +141,11 @@ impl SeedCounts {
     }
 
     /// Adds the detection times for a crash between sending these two heartbeats.
-    fn add_detection_times(&mut self, previous: &Arrival, next: &Arrival, horizons: &[u64]) {
+    fn add_detection_times(&mut self, previous: &Arrival, next: &Arrival, timeouts: &[u64]) {
         self.sampled_seconds += next.sent.since(previous.sent).as_secs_f64();
 
-        for (integral, horizon) in self.detection_integrals.iter_mut().zip(horizons) {
-            let suspected = previous.at.as_nanos().saturating_add(*horizon);
+        for (integral, timeout) in self.detection_integrals.iter_mut().zip(timeouts) {
+            let suspected = previous.at.as_nanos().saturating_add(*timeout);
             *integral += detection_integral(suspected, previous.sent.as_nanos(), next.sent.as_nanos());
         }
     }

@@ -90,15 +90,15 @@ fn contest(label: &str, entrants: Vec<Entrant>) -> Contest {
 fn contest_of_all(label: &str, operation: Operation) -> Contest {
     let pekko = PekkoPort::new(100, DEVIATION_MIN, Duration::ZERO, FIRST_INTERVAL);
     let entrants = vec![
-        entrant("Normal", Detector::new(normal(100)), operation),
-        entrant("Normal, 1000", Detector::new(normal(1_000)), operation),
-        entrant("Normal, decaying", Detector::new(decaying(100)), operation),
-        entrant("Exponential", Detector::new(exponential(100)), operation),
-        entrant("Chen", Detector::new(chen()), operation),
-        entrant("Tail", Detector::new(tail()), operation),
+        entrant("Normal", Detector::new(normal(100), Time::ZERO), operation),
+        entrant("Normal, 1000", Detector::new(normal(1_000), Time::ZERO), operation),
+        entrant("Normal, decaying", Detector::new(decaying(100), Time::ZERO), operation),
+        entrant("Exponential", Detector::new(exponential(100), Time::ZERO), operation),
+        entrant("Chen", Detector::new(chen(), Time::ZERO), operation),
+        entrant("Tail", Detector::new(tail(), Time::ZERO), operation),
         entrant(
             "Timeout",
-            Detector::new(Timeout::new(FIRST_INTERVAL).expect("the durations are valid")),
+            Detector::new(Timeout::new(FIRST_INTERVAL).expect("the durations are valid"), Time::ZERO),
             operation,
         ),
         entrant("phi-accrual-failure-detector", pekko, operation),
@@ -175,7 +175,7 @@ fn query_entrant<T: TimedDetector, R>(
 
 fn deadline_entrant<M: Model + 'static>(name: &'static str, model: M) -> Entrant {
     let threshold = Threshold::new(8.0).expect("above zero");
-    heartbeat_entrant(name, Detector::new(model), move |detector, now| {
+    heartbeat_entrant(name, Detector::new(model, Time::ZERO), move |detector, now| {
         detector.heartbeat(Time::from_nanos(now));
         black_box(detector.deadline(&threshold));
     })

@@ -35,8 +35,8 @@ use quorate_machine::{
 use quorate_raft::{Command, Event, Image, Index, RaftNode, Record};
 use quorate_sim::{Bounds, generate};
 use quorate_vclock::{
-    CausalContext, CausalMessage, DenseClock, Dot, DotRange, HlcStamp, LamportStamp, Siblings, VClock,
-    itc::Stamp, shiviz::write_event, wire::Wire,
+    CausalContext, DenseClock, Dot, DotRange, HlcStamp, LamportStamp, Siblings, VClock,
+    delivery::CausalMessage, itc::Stamp, shiviz::write_event, wire::Wire,
 };
 use serde::Serialize;
 

@@ -97,27 +97,22 @@ fn voters_are_a_list_of_ids_or_of_both_sides() {
 fn yaml_may_have_tags() {
     let file = "{ id: 1, voters: !Voters { incoming: [1] }, heartbeat: !Duration { secs: 2, nanos: 0 } }";
     assert_eq!(yaml_serde::from_str::<Config>(file).unwrap().heartbeat, Duration::from_secs(2));
-
-    let timeout = Timeout::new(Duration::from_secs(3)).unwrap();
-    assert_eq!(yaml_serde::from_str::<AnyModel>("!timeout 3s").unwrap(), timeout.into());
 }
 
 #[test]
-fn the_only_word_that_ron_reads_as_off_is_off() {
+fn ron_reads_no_bare_word_as_off() {
     let read_beat = |beat: &str| {
-        let file = format!(r#"(id: (1), model: timeout("9s"), levels: [1.0], beat: {beat})"#);
+        let file = format!(r#"(id: (1), model: (timeout: "9s"), levels: [1.0], beat: {beat})"#);
         ron::from_str::<monitor::Config<AnyModel>>(&file).map(|config| config.beat)
     };
 
-    for beat in ["off", r#""off""#, "None"] {
-        assert_eq!(read_beat(beat), Ok(None), "{beat}");
-    }
+    assert_eq!(read_beat(r#""off""#), Ok(None));
     for beat in [r#""2s""#, "(secs: 2, nanos: 0)", "Duration(secs: 2, nanos: 0)"] {
         let expected = Ok(Some(Duration::from_secs(2)));
         assert_eq!(read_beat(beat), expected, "{beat}");
         assert_eq!(read_beat(&format!("Some({beat})")), expected, "{beat}");
     }
-    for beat in ["auto", "Some(auto)", "2"] {
+    for beat in ["off", "None", "auto", "Some(auto)", "2"] {
         let error = read_beat(beat).unwrap_err().to_string();
         assert!(error.contains(r#"such as "500ms""#), "{beat}: {error}");
     }

@@ -109,7 +109,9 @@ impl Model {
         }
 
         // The snapshot on disk may have membership changes that the application's cut lacks.
-        let is_closed = history.is_closed(&VClock::join_all([cut, &self.store.cut]));
+        let mut joined = cut.clone();
+        joined.merge(&self.store.cut);
+        let is_closed = history.is_closed(&joined);
         if !is_closed || !cut.descends(&self.compacted) || !self.store.delivered.descends(cut) {
             reasons.push(Refusal::NotACut);
         }

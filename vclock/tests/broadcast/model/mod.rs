@@ -133,7 +133,7 @@ impl Model {
         if self.reported.members.is_none() {
             return Ok(());
         }
-        if counters.strangers > self.counters.strangers && self.members.contains(&from) {
+        if counters.non_members > self.counters.non_members && self.members.contains(&from) {
             return Err(format!("the member {from} is ignored"));
         }
 

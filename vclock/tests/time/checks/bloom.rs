@@ -114,7 +114,6 @@ fn assert_no_cause_is_missed<const M: usize, const K: usize>() {
                     BloomCausality::ProbablyAfter { .. } | BloomCausality::Concurrent => None,
                 };
 
-                assert_eq!(mistaken.is_none(), left.bloom.certainly_not_before(&right.bloom), "{}", case());
                 if matches!(exact, Causality::Before | Causality::Equal) {
                     assert!(mistaken.is_some(), "{}", case());
                 }

@@ -27,7 +27,7 @@ pub(super) fn measure(group: &mut Group<'_>) {
 
 /// A detector with a full window, and the time of its last heartbeat.
 fn trained() -> (Detector<Normal>, Time) {
-    let mut detector = Detector::for_interval(SECOND).expect("a valid interval");
+    let mut detector = Detector::for_interval(SECOND, Time::ZERO).expect("a valid interval");
     let mut now = Time::ZERO;
     for number in 0..OPERATIONS {
         detector.heartbeat(next(&mut now, number));
