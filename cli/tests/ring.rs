@@ -238,7 +238,7 @@ fn a_plan_fails_if_replicas_are_missing_afterwards() {
 
     let even_slots = ["--by", "slots", "--slots", "64", "--copies", "3", "--even", "0"];
     let uneven = output(&[&["ring", "plan", &before, &seven][..], &even_slots].concat());
-    assert!(!uneven.status.success());
+    assert_eq!(uneven.status.code(), Some(BAD_INPUT));
     assert_eq!(stdout(&uneven), "");
     assert_contains(&stderr(&uneven), "use --strict 0");
 

@@ -10,6 +10,7 @@
 /// assert_eq!(hash_tag(b"{user1000}.following"), b"user1000");
 /// assert_eq!(hash_tag(b"foo{}{bar}"), b"foo{}{bar}");
 /// ```
+#[cfg_attr(not(feature = "rebalance"), expect(unreachable_pub, reason = "only `slots` exports it"))]
 pub fn hash_tag(key: &[u8]) -> &[u8] {
     find_tag(key).unwrap_or(key)
 }
