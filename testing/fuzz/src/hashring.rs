@@ -115,7 +115,7 @@ fn check_slots(table: Option<Slots>) {
     assert!(balanced.shortfall() <= table.shortfall());
     assert!(table.pinned().all(|slot| table.replicas(slot) == balanced.replicas(slot)));
     let again = balanced.retargeted_evenly(table.nodes()).expect("no node leaves");
-    assert_eq!(again.epoch(), balanced.epoch(), "a second rebalancing has changed the table");
+    assert!(again == balanced || table.nodes().is_empty(), "a second rebalancing has changed the table");
 
     check_execution(&Plan::between(&table, &balanced, copies).expect("the tables are of one kind"));
 
