@@ -4,10 +4,9 @@
 use alloc::boxed::Box;
 use core::{error::Error, time::Duration};
 
-use quorate_machine::settings::{FileDuration, duration};
+use quorate_machine::settings::{DurationVisitor, FileDuration, duration};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error as _};
 
-use super::present;
 use crate::{
     Threshold,
     memory::{Beyond, Decay, Memory, Window},
@@ -205,7 +204,13 @@ struct ChenForm {
 
 /// Binary formats have an `Option`. In a file, an empty value is an error.
 fn read_shift<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<FileDuration>, D::Error> {
-    if deserializer.is_human_readable() { present(deserializer) } else { Option::deserialize(deserializer) }
+    if !deserializer.is_human_readable() {
+        return Option::deserialize(deserializer);
+    }
+
+    // `FileDuration` would ask `is_human_readable` again, and figment negates its answer after each call.
+    let shift = deserializer.deserialize_any(DurationVisitor)?;
+    Ok(Some(FileDuration(shift)))
 }
 
 #[expect(clippy::ref_option, reason = "serde passes a reference to the field")]
