@@ -95,7 +95,7 @@ impl Node {
             return;
         }
 
-        let identity = self.groups.remove(&DIRECTORY).map(|empty| empty.raft.identity().clone());
+        let identity = self.remove_group(DIRECTORY).map(|empty| empty.raft.identity().clone());
         out.note(Record(Stored::Founded));
         for (group, mut replica) in mem::take(&mut self.founding.restored) {
             if group == DIRECTORY {

@@ -60,7 +60,7 @@ impl Node {
             if wanted == Some(generation) || placement.generation < generation {
                 return;
             }
-            self.groups.remove(&group);
+            self.remove_group(group);
             self.deleted.insert(group, generation);
             out.note(Record(Stored::Deleted { group, generation }));
         }
@@ -104,9 +104,22 @@ impl Node {
         if self.expects_checkpoints {
             raft.expect_checkpoints();
         }
-        self.groups
-            .insert(group, Group::new(group, founders, raft, self.encoding, Arc::clone(&self.view), now));
+        self.set_group(group, Group::new(group, founders, raft, self.encoding, Arc::clone(&self.view), now));
         Ok(())
+    }
+
+    /// Adds or replaces a replica.
+    pub(super) fn set_group(&mut self, id: GroupId, group: Group) {
+        self.remove_group(id);
+        let inserted = self.groups.insert(id, group);
+        debug_assert!(inserted.is_ok(), "the id has been released");
+    }
+
+    /// The id is free without a checkpoint, because the node's own records separate the generations of a replica.
+    pub(super) fn remove_group(&mut self, id: GroupId) -> Option<Group> {
+        let group = self.groups.remove(&id);
+        self.groups.release(&id);
+        group
     }
 
     /// The settings of a shard's replica. It belongs to the directory's cluster, and names the same WALs, so it needs
