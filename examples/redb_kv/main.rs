@@ -50,14 +50,11 @@ const COMMANDS: &str = "put KEY VALUE, get KEY, increment KEY, load PREFIX MEGAB
 fn main() -> Result<(), Error> {
     tracing_subscriber::fmt().with_max_level(tracing::Level::WARN).with_writer(io::stderr).init();
     let arguments: Vec<String> = std::env::args().skip(1).collect();
-    run(&arguments.iter().map(String::as_str).collect::<Vec<_>>(), |_, state| state)
+    run(&arguments.iter().map(String::as_str).collect::<Vec<_>>(), |_| {})
 }
 
 /// Runs a node until its input ends. `tune` can change the default settings.
-pub(crate) fn run(
-    arguments: &[&str],
-    tune: impl FnOnce(&mut Config, Persistent<Kv>) -> Persistent<Kv>,
-) -> Result<(), Error> {
+pub(crate) fn run(arguments: &[&str], tune: impl FnOnce(&mut Config)) -> Result<(), Error> {
     let (certificates, arguments) = match arguments {
         ["--certificates", directory, rest @ ..] => (Some(directory), rest),
         _ => (None, arguments),
@@ -85,7 +82,8 @@ pub(crate) fn run(
     }
 
     let kv = open_durably(&database)?;
-    let state = tune(&mut config, Persistent::new(kv.clone()));
+    tune(&mut config);
+    let state = Persistent::new(kv.clone());
     let node = match backup {
         Some(file) => Node::start_persistent_from(File::open(file)?, config, state)?,
         None if *mode == "import" => Node::start_persistent_from_database(config, state)?,

@@ -66,6 +66,7 @@ pub(crate) async fn run(arguments: &[&str], trailing_log_bytes: u64) -> Result<(
     let configure = if *mode == "join" { Config::joining } else { Config::new };
     let mut config = configure("stock", id, directory.join("raft"), nodes)?;
     config.version = database::VERSION;
+    config.replica.persistent.trailing_log_bytes = trailing_log_bytes;
 
     let secret = fs::read(SECRET_FILE).map_err(|error| format!("cannot read {SECRET_FILE}: {error}"))?;
     let peers = Peers::new(id, &secret)?;
@@ -78,7 +79,7 @@ pub(crate) async fn run(arguments: &[&str], trailing_log_bytes: u64) -> Result<(
 
     let database = Database::open(directory.join("stock.db"))?;
     let reader = database.reader();
-    let state = Persistent::new(database).with_trailing_log_bytes(trailing_log_bytes);
+    let state = Persistent::new(database);
     let node = Node::start_persistent(config.with_dialer(peers.dialer()), state)?;
 
     // A second `new` fails, so that it cannot stay in a script until a path is wrong.

@@ -1,12 +1,15 @@
-//! The values in the configuration files of the runtime crates. Each type rejects an empty value, as a template
-//! leaves it, which YAML would otherwise read as `None`, an empty table or an empty string.
+//! The values in the configuration files. Each type rejects an empty value, as a template leaves it, which YAML
+//! would otherwise read as `None`, or as an empty table, list or string.
 
-use alloc::string::String;
+use alloc::{string::String, vec::Vec};
 use core::{fmt, marker::PhantomData};
 
 use serde::{
     Deserialize, Deserializer,
-    de::{Error, MapAccess, Unexpected, Visitor, value::MapAccessDeserializer},
+    de::{
+        Error, MapAccess, SeqAccess, Unexpected, Visitor,
+        value::{MapAccessDeserializer, SeqAccessDeserializer},
+    },
 };
 
 /// A setting that may be omitted, in a field with `#[serde(default)]`.
@@ -17,6 +20,14 @@ impl<T> Optional<T> {
     /// The value in the file, or `default` if it was omitted.
     pub fn or<U: From<T>>(self, default: U) -> U {
         self.0.map_or(default, U::from)
+    }
+
+    /// Takes the value of a setting that has no default.
+    ///
+    /// # Errors
+    /// If it was omitted.
+    pub fn take_required<E: Error>(&mut self, field: &'static str) -> Result<T, E> {
+        self.0.take().ok_or_else(|| E::missing_field(field))
     }
 }
 
@@ -38,6 +49,9 @@ pub struct Table<T>(pub T);
 
 impl<'de, T: Deserialize<'de>> Deserialize<'de> for Table<T> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        if !deserializer.is_human_readable() {
+            return T::deserialize(deserializer).map(Table);
+        }
         deserializer.deserialize_any(TableVisitor(PhantomData))
     }
 }
@@ -58,6 +72,31 @@ impl<'de, T: Deserialize<'de>> Visitor<'de> for TableVisitor<T> {
     /// YAML reads a whole file of another format as one string, which can have a secret.
     fn visit_str<E: Error>(self, _: &str) -> Result<Table<T>, E> {
         Err(E::invalid_type(Unexpected::Other("a string"), &self))
+    }
+}
+
+/// Reads a list, which may be `[]`, in a field with `#[serde(deserialize_with)]`.
+///
+/// # Errors
+/// If the value is empty or no list, or an item is invalid.
+pub fn list<'de, D: Deserializer<'de>, T: Deserialize<'de>>(deserializer: D) -> Result<Vec<T>, D::Error> {
+    if !deserializer.is_human_readable() {
+        return Vec::deserialize(deserializer);
+    }
+    deserializer.deserialize_any(ListVisitor(PhantomData))
+}
+
+struct ListVisitor<T>(PhantomData<T>);
+
+impl<'de, T: Deserialize<'de>> Visitor<'de> for ListVisitor<T> {
+    type Value = Vec<T>;
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("a list")
+    }
+
+    fn visit_seq<A: SeqAccess<'de>>(self, items: A) -> Result<Vec<T>, A::Error> {
+        Vec::deserialize(SeqAccessDeserializer::new(items))
     }
 }
 

@@ -39,6 +39,8 @@ mod admission;
 mod attempt;
 mod command;
 mod config;
+#[cfg(feature = "serde")]
+mod config_file;
 mod disk;
 mod event;
 mod message;

@@ -1,6 +1,6 @@
 use alloc::vec::Vec;
 
-use quorate_machine::NodeId;
+use quorate_machine::{NodeId, config_file::list};
 use serde::{Deserialize, Serialize};
 
 use crate::{QuorumError, Voters};
@@ -9,8 +9,9 @@ use crate::{QuorumError, Voters};
 #[derive(Serialize, Deserialize)]
 #[serde(rename = "Voters", deny_unknown_fields)]
 pub(crate) struct Encoded {
+    #[serde(deserialize_with = "list")]
     pub(crate) incoming: Vec<NodeId>,
-    #[serde(default)]
+    #[serde(default, deserialize_with = "list")]
     pub(crate) outgoing: Vec<NodeId>,
 }
 

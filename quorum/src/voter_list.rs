@@ -29,16 +29,17 @@ impl<'de> Deserialize<'de> for Voters {
     }
 }
 
-/// Reads the field `voters` of a configuration. YAML rejects a list if it is asked for a struct, so this asks for
-/// any value.
-///
-/// # Errors
-/// Those of [`Voters`].
-pub fn voters<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Voters, D::Error> {
-    if deserializer.is_human_readable() {
-        deserializer.deserialize_any(VotersVisitor)
-    } else {
-        Voters::deserialize(deserializer)
+/// The field `voters` of a configuration file.
+#[derive(Debug)]
+pub struct FileVoters(pub Voters);
+
+impl<'de> Deserialize<'de> for FileVoters {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        if !deserializer.is_human_readable() {
+            return Voters::deserialize(deserializer).map(Self);
+        }
+        // YAML rejects a list if it is asked for a struct.
+        deserializer.deserialize_any(VotersVisitor).map(Self)
     }
 }
 

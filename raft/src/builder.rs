@@ -119,16 +119,7 @@ impl Builder {
     #[must_use]
     #[doc(alias("max_size_per_msg", "mtu"))]
     pub fn max_message_bytes(mut self, bytes: usize) -> Self {
-        let config = &mut self.config;
-        let payload = bytes.saturating_sub(Config::BATCH_OVERHEAD_BYTES).max(1);
-        config.batch_bytes_max = bytes;
-        config.proposal_bytes_max = payload;
-
-        if payload < config.snapshot_part_bytes_max {
-            let total = config.snapshot_part_bytes_max.saturating_mul(config.snapshot_parts_max as usize);
-            config.snapshot_part_bytes_max = payload;
-            config.snapshot_parts_max = u32::try_from(total.div_ceil(payload)).unwrap_or(u32::MAX);
-        }
+        self.config = self.config.with_max_message_bytes(bytes);
         self
     }
 

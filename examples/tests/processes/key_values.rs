@@ -21,9 +21,10 @@ const INCREMENTS: u64 = 20;
 /// of its streams, and those of the example.
 pub(crate) fn run_node(arguments: &[&str]) {
     let (rate, arguments) = arguments.split_first().unwrap();
-    let ended = redb_kv::run(arguments, |config, state| {
+    let ended = redb_kv::run(arguments, |config| {
         config.replica.raft.snapshot_part_bytes_max = 64 << 10;
-        state.with_trailing_log_bytes(64 << 10).with_stream_bytes_per_second(rate.parse().unwrap())
+        config.replica.persistent.trailing_log_bytes = 64 << 10;
+        config.replica.persistent.stream_bytes_per_second = rate.parse().unwrap();
     });
     ended.unwrap();
 }

@@ -45,18 +45,6 @@ pub struct Config {
     pub unsynced_max: usize,
 }
 
-#[cfg(feature = "serde")]
-quorate_quorum::deserialize_with_defaults! {
-    resend_after: quorate_machine::settings::FileDuration,
-    backoff: quorate_machine::settings::FileDuration,
-    outcome_timeout: quorate_machine::settings::FileDuration,
-    key_bytes_max: usize,
-    value_bytes_max: usize,
-    registers_max: usize,
-    outstanding_max: usize,
-    unsynced_max: usize,
-}
-
 impl Config {
     /// The default settings for node `id`.
     pub const fn new(id: NodeId, voters: Voters) -> Self {

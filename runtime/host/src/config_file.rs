@@ -1,6 +1,9 @@
 //! Reads [`Limits`] from a configuration file.
 
-use quorate_machine::{config_file::Optional, settings::FileDuration};
+use quorate_machine::{
+    config_file::{Optional, Table},
+    settings::FileDuration,
+};
 use quorate_wire::frame;
 use serde::{Deserialize, Deserializer};
 
@@ -72,6 +75,7 @@ impl LimitsFile {
 /// its default, or the lowest value that the other limits allow if that is higher.
 impl<'de> Deserialize<'de> for Limits {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        Ok(LimitsFile::deserialize(deserializer)?.or(&Self::default()))
+        let Table::<LimitsFile>(file) = Table::deserialize(deserializer)?;
+        Ok(file.or(&Self::default()))
     }
 }

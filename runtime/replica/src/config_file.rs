@@ -5,10 +5,11 @@ use quorate_machine::{
     config_file::{Optional, Table},
     settings::FileDuration,
 };
-use quorate_raft::{Config as RaftConfig, Index, Voters};
-use serde::{Deserialize, Deserializer, de::Error as _};
+use quorate_quorum::FileVoters;
+use quorate_raft::{ConfigFile as RaftFile, Voters};
+use serde::{Deserialize, Deserializer};
 
-use crate::Config;
+use crate::{Config, persistent};
 
 /// The settings that a file gives.
 #[derive(Debug, Default, Deserialize)]
@@ -20,50 +21,32 @@ pub struct ConfigFile {
     retry_after: Optional<FileDuration>,
     snapshot_log_bytes_min: Optional<u64>,
     snapshot_piece_bytes: Optional<usize>,
+    persistent: Table<PersistentFile>,
 }
 
-/// Unlike in the file of a [`RaftConfig`], `id` and `voters` may be omitted, because a service has them elsewhere.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
-struct RaftFile {
-    id: Optional<NodeId>,
-    voters: Optional<FileVoters>,
-    election_timeout: Optional<FileDuration>,
-    heartbeat: Optional<FileDuration>,
-    disk_timeout: Optional<FileDuration>,
-    outcome_timeout: Optional<FileDuration>,
-    lease_reads: Optional<bool>,
-    proposal_bytes_max: Optional<usize>,
-    batch_bytes_max: Optional<usize>,
-    batch_entries_max: Optional<usize>,
-    inflight_messages_max: Optional<usize>,
-    inflight_bytes_max: Optional<usize>,
-    log_bytes_max: Optional<usize>,
-    outstanding_max: Optional<usize>,
-    snapshot_part_bytes_max: Optional<usize>,
-    snapshot_parts_max: Optional<u32>,
-    log_keep_entries: Optional<u64>,
-    catch_up_bytes_max: Optional<usize>,
-    applied: Optional<Index>,
+struct PersistentFile {
+    trailing_log_bytes: Optional<u64>,
+    archive_bytes_max: Optional<u64>,
+    sync_interval: Optional<FileDuration>,
+    stream_bytes_per_second: Optional<u64>,
+    stream_timeout: Optional<FileDuration>,
+    backlog_bytes_max: Optional<u64>,
+    sessions_max: Optional<u32>,
 }
-
-#[derive(Debug, Deserialize)]
-#[serde(transparent)]
-struct FileVoters(#[serde(deserialize_with = "quorate_quorum::settings::voters")] Voters);
 
 /// Reads a table of a [configuration file](quorate_machine::driving#configuration-files), in which only `raft.id`
 /// and `raft.voters` are required.
 ///
-/// An omitted setting follows those that it depends on. `raft.election_timeout` scales the other timeouts like
-/// [`RaftConfig::with_election_timeout`], and `give_up_after` is `raft.outcome_timeout`. `raft.batch_bytes_max`
-/// rises with the largest proposal or chunk, and `snapshot_log_bytes_min` is at most half of `raft.log_bytes_max`.
+/// An omitted setting follows those that it depends on, in `raft` as in the file of a [`quorate_raft::Config`].
+/// `give_up_after` is `raft.outcome_timeout`, and `snapshot_log_bytes_min` is at most half of `raft.log_bytes_max`.
 impl<'de> Deserialize<'de> for Config {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let mut file = ConfigFile::deserialize(deserializer)?;
         let Table(raft) = &mut file.raft;
-        let id = raft.id.0.take().ok_or_else(|| D::Error::missing_field("raft.id"))?;
-        let FileVoters(voters) =
-            raft.voters.0.take().ok_or_else(|| D::Error::missing_field("raft.voters"))?;
+        let id = raft.id.take_required("raft.id")?;
+        let FileVoters(voters) = raft.voters.take_required("raft.voters")?;
         Ok(file.for_node(id, voters))
     }
 }
@@ -78,6 +61,7 @@ impl ConfigFile {
     /// The settings of the file, with this identity.
     pub fn for_node(self, id: NodeId, voters: Voters) -> Config {
         let Table(raft) = self.raft;
+        let Table(persistent) = self.persistent;
         let default = Config::new(raft.for_node(id, voters));
         let half_log = default.raft.log_bytes_max as u64 / 2;
 
@@ -90,43 +74,21 @@ impl ConfigFile {
                 .snapshot_log_bytes_min
                 .or(default.snapshot_log_bytes_min.min(half_log)),
             snapshot_piece_bytes: self.snapshot_piece_bytes.or(default.snapshot_piece_bytes),
+            persistent: persistent.or(default.persistent),
         }
     }
 }
 
-impl RaftFile {
-    fn for_node(self, id: NodeId, voters: Voters) -> RaftConfig {
-        let mut default = RaftConfig::new(id, voters);
-        if let Some(FileDuration(timeout)) = self.election_timeout.0 {
-            default = default.with_election_timeout(timeout);
-        }
-
-        let proposal_bytes_max = self.proposal_bytes_max.or(default.proposal_bytes_max);
-        let snapshot_part_bytes_max = self.snapshot_part_bytes_max.or(default.snapshot_part_bytes_max);
-        let overhead_bytes = default.batch_bytes_max - default.proposal_bytes_max;
-        let batch_bytes_needed =
-            proposal_bytes_max.max(snapshot_part_bytes_max).saturating_add(overhead_bytes);
-
-        RaftConfig {
-            id: default.id,
-            voters: default.voters,
-            election_timeout: default.election_timeout,
-            heartbeat: self.heartbeat.or(default.heartbeat),
-            disk_timeout: self.disk_timeout.or(default.disk_timeout),
-            outcome_timeout: self.outcome_timeout.or(default.outcome_timeout),
-            lease_reads: self.lease_reads.or(default.lease_reads),
-            proposal_bytes_max,
-            batch_bytes_max: self.batch_bytes_max.or(default.batch_bytes_max.max(batch_bytes_needed)),
-            batch_entries_max: self.batch_entries_max.or(default.batch_entries_max),
-            inflight_messages_max: self.inflight_messages_max.or(default.inflight_messages_max),
-            inflight_bytes_max: self.inflight_bytes_max.or(default.inflight_bytes_max),
-            log_bytes_max: self.log_bytes_max.or(default.log_bytes_max),
-            outstanding_max: self.outstanding_max.or(default.outstanding_max),
-            snapshot_part_bytes_max,
-            snapshot_parts_max: self.snapshot_parts_max.or(default.snapshot_parts_max),
-            log_keep_entries: self.log_keep_entries.or(default.log_keep_entries),
-            catch_up_bytes_max: self.catch_up_bytes_max.or(default.catch_up_bytes_max),
-            applied: self.applied.or(default.applied),
+impl PersistentFile {
+    fn or(self, default: persistent::Settings) -> persistent::Settings {
+        persistent::Settings {
+            trailing_log_bytes: self.trailing_log_bytes.or(default.trailing_log_bytes),
+            archive_bytes_max: self.archive_bytes_max.or(default.archive_bytes_max),
+            sync_interval: self.sync_interval.or(default.sync_interval),
+            stream_bytes_per_second: self.stream_bytes_per_second.or(default.stream_bytes_per_second),
+            stream_timeout: self.stream_timeout.or(default.stream_timeout),
+            backlog_bytes_max: self.backlog_bytes_max.or(default.backlog_bytes_max),
+            sessions_max: self.sessions_max.or(default.sessions_max),
         }
     }
 }

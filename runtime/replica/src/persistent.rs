@@ -48,10 +48,10 @@ pub use self::{
     message::Message,
     metadata::{Metadata, Owner},
     offline::{bootstrap, initialize},
-    settings::Persistent,
+    settings::Settings,
     setup::Setup,
     spool::Spool,
-    state_machine::{PersistentStateMachine, Rows},
+    state_machine::{Persistent, PersistentStateMachine, Rows},
 };
 pub(crate) use self::{
     catch_up::CatchUp,

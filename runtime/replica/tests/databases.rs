@@ -8,7 +8,7 @@ use quorate_quorum::Voters;
 use quorate_replica::{
     Command, Config, Event, Failure, RecoverError, Role,
     detached::{self, Detached},
-    persistent::{Applier, Message, Owner, Persistent, StreamCounters, initialize},
+    persistent::{Applier, Message, Owner, Persistent, Settings, StreamCounters, initialize},
 };
 
 use crate::{
@@ -48,7 +48,7 @@ pub(crate) struct Cluster {
     /// A node that never compacts its log, from its next start on.
     pub(crate) never_compacts: Option<NodeId>,
     /// Changes the settings of nodes, from their next start on.
-    pub(crate) settings: fn(Persistent<Ledger>) -> Persistent<Ledger>,
+    pub(crate) settings: fn(&mut Settings),
     /// The links to this node carry only 3.3 kB of encoded messages in a second.
     pub(crate) slow_link_to: Rc<Cell<Option<NodeId>>>,
     /// Until when a node's database does nothing.
@@ -138,14 +138,10 @@ pub(crate) fn config(id: NodeId) -> Config {
 impl Cluster {
     /// Starts nodes 1, 2 and 3.
     pub(crate) fn new(seed: u64) -> Self {
-        Self::with(seed, config, |ledger| ledger)
+        Self::with(seed, config, |_| {})
     }
 
-    pub(crate) fn with(
-        seed: u64,
-        config: fn(NodeId) -> Config,
-        settings: fn(Persistent<Ledger>) -> Persistent<Ledger>,
-    ) -> Self {
+    pub(crate) fn with(seed: u64, config: fn(NodeId) -> Config, settings: fn(&mut Settings)) -> Self {
         let initial = config(NodeId(1)).raft.voters.ids().to_vec();
         let mut lab = founded(Lab::<Node>::with_seed(seed), &initial);
         let clock = Rc::new(Cell::new(Time::ZERO));
@@ -205,7 +201,7 @@ impl Cluster {
         let closed = self.closed.remove(&id);
         let is_new = closed.is_none();
 
-        let mut ledger = Persistent::new(closed.unwrap_or_default()).with_stream_timeout(STREAM_TIMEOUT);
+        let mut ledger = Persistent::new(closed.unwrap_or_default());
         if is_new {
             initialize(&mut ledger, &owner)?;
         }
@@ -214,7 +210,10 @@ impl Cluster {
             config.snapshot_log_bytes_min = 1 << 29;
         }
 
-        let ledger = (self.settings)(ledger).with_archive_bytes_max(self.archive_bytes_max.unwrap_or(0));
+        config.persistent.stream_timeout = STREAM_TIMEOUT;
+        config.persistent.archive_bytes_max = self.archive_bytes_max.unwrap_or(0);
+        (self.settings)(&mut config.persistent);
+
         let mut applier = Applier::open(ledger, config, &owner)?;
         if self.archive_bytes_max.is_some() {
             applier = applier.with_archive(|bytes_max| self.archives.entry(id).or_default().open(bytes_max));

@@ -44,7 +44,7 @@ pub(crate) fn no_write_is_lost_while_databases_sync_early() {
     let seeds = if is_full() { 20 } else { 1 };
     for seed in 0..seeds {
         println!("seed {seed}");
-        let cluster = Cluster::with(seed, with_large_log, |ledger| ledger);
+        let cluster = Cluster::with(seed, with_large_log, |_| {});
         cluster.time_per_byte.set(Duration::from_nanos(10));
         Run { has_large_writes: true, ..Run::new(cluster, &mut reached) }.run_with_faults(8);
     }

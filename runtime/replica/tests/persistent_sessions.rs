@@ -28,7 +28,8 @@ impl SingleNode {
         let mut config = config(ID);
         let owner = Owner::new("test", ID, 1);
         config.raft.voters = Voters::majority([ID]).unwrap();
-        let mut ledger = Persistent::new(Ledger::default()).with_sessions_max(2);
+        config.persistent.sessions_max = 2;
+        let mut ledger = Persistent::new(Ledger::default());
         initialize(&mut ledger, &owner).unwrap();
 
         let mut lab = founded(Lab::with_seed(1), &[ID]);

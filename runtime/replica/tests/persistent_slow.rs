@@ -5,12 +5,12 @@
 use std::{collections::BTreeSet, time::Duration};
 
 use quorate_machine::{NodeId, Rng, Time};
-use quorate_replica::{Command, Config, Failure, persistent::Persistent};
+use quorate_replica::{Command, Config, Failure, persistent::Settings};
 use quorate_sim::depth::is_full;
 
 use crate::{
     databases::{Cluster, PendingCommand, TICK, config},
-    ledger::{Costs, Ledger},
+    ledger::Costs,
     persistent::{ALL, SECOND},
 };
 
@@ -85,9 +85,10 @@ impl Schedule {
 
     /// A cluster with these costs, its leader, a follower and the third node.
     fn start(&self) -> (Cluster, [NodeId; 3]) {
-        let mut cluster = Cluster::with(self.seed, scaled_defaults, |ledger| {
-            let ledger = ledger.with_trailing_log_bytes((32 << 20) / SCALE as u64);
-            ledger.with_stream_bytes_per_second((100 << 20) / SCALE as u64).with_stream_timeout(60 * SECOND)
+        let mut cluster = Cluster::with(self.seed, scaled_defaults, |settings| {
+            settings.trailing_log_bytes = (32 << 20) / SCALE as u64;
+            settings.stream_bytes_per_second = (100 << 20) / SCALE as u64;
+            settings.stream_timeout = 60 * SECOND;
         });
         cluster.time_per_byte.set(Duration::ZERO);
         cluster.run(2 * SECOND);
@@ -284,7 +285,7 @@ struct Synced {
 }
 
 /// A cluster that has elected a leader, and whose links have no limit.
-fn cluster_with_default_sizes(settings: fn(Persistent<Ledger>) -> Persistent<Ledger>) -> Cluster {
+fn cluster_with_default_sizes(settings: fn(&mut Settings)) -> Cluster {
     let defaults = |id| Config::new(quorate_raft::Config::new(id, config(id).raft.voters));
     let mut cluster = Cluster::with(1, defaults, settings);
     cluster.time_per_byte.set(Duration::ZERO);
@@ -293,11 +294,7 @@ fn cluster_with_default_sizes(settings: fn(Persistent<Ledger>) -> Persistent<Led
 }
 
 /// The leader of a cluster with the default sizes gets a write of 100 kB in each tick. Returns its syncs.
-fn syncs_under_load(
-    settings: fn(Persistent<Ledger>) -> Persistent<Ledger>,
-    costs: Costs,
-    ticks: usize,
-) -> Vec<Synced> {
+fn syncs_under_load(settings: fn(&mut Settings), costs: Costs, ticks: usize) -> Vec<Synced> {
     let mut cluster = cluster_with_default_sizes(settings);
     let leader = cluster.leader().unwrap();
     cluster.ledger(leader).set_costs(costs);
@@ -319,14 +316,14 @@ fn syncs_under_load(
 
 #[test]
 pub(crate) fn a_database_syncs_early_after_large_writes() {
-    let syncs = syncs_under_load(|ledger| ledger, NO_COSTS, 75);
+    let syncs = syncs_under_load(|_| {}, NO_COSTS, 75);
     assert_eq!(syncs.len(), 4, "{syncs:?}");
     assert!(syncs.iter().all(|sync| (14..=18).contains(&sync.writes)), "{syncs:?}");
 }
 
 #[test]
 pub(crate) fn all_nodes_sync_early_at_the_same_entries() {
-    let mut cluster = cluster_with_default_sizes(|ledger| ledger);
+    let mut cluster = cluster_with_default_sizes(|_| {});
     let leader = cluster.leader().unwrap();
     let follower = ALL.into_iter().find(|id| *id != leader).unwrap();
 
@@ -351,7 +348,7 @@ pub(crate) fn all_nodes_sync_early_at_the_same_entries() {
 
 #[test]
 pub(crate) fn an_early_sync_does_not_directly_follow_a_timed_one() {
-    let mut cluster = cluster_with_default_sizes(|ledger| ledger);
+    let mut cluster = cluster_with_default_sizes(|_| {});
     let leader = cluster.leader().unwrap();
 
     // A period has 16 entries of this size, so the timer syncs shortly before the first one ends.
@@ -370,7 +367,7 @@ pub(crate) fn an_early_sync_does_not_directly_follow_a_timed_one() {
 
 #[test]
 fn writes_of_a_megabyte_are_synced_in_pairs() {
-    let mut cluster = cluster_with_default_sizes(|ledger| ledger);
+    let mut cluster = cluster_with_default_sizes(|_| {});
     let leader = cluster.leader().unwrap();
 
     let mut synced_totals = BTreeSet::new();
@@ -384,7 +381,7 @@ fn writes_of_a_megabyte_are_synced_in_pairs() {
 
 #[test]
 pub(crate) fn a_longer_sync_interval_allows_more_unsynced_writes() {
-    let syncs = syncs_under_load(|ledger| ledger.with_sync_interval(2 * SECOND), NO_COSTS, 75);
+    let syncs = syncs_under_load(|settings| settings.sync_interval = 2 * SECOND, NO_COSTS, 75);
     assert_eq!(syncs.len(), 2, "{syncs:?}");
     assert!(syncs.iter().all(|sync| (30..=34).contains(&sync.writes)), "{syncs:?}");
 }
@@ -392,7 +389,7 @@ pub(crate) fn a_longer_sync_interval_allows_more_unsynced_writes() {
 #[test]
 pub(crate) fn early_syncs_take_at_most_half_of_the_time() {
     let sync = Duration::from_millis(60);
-    let syncs = syncs_under_load(|ledger| ledger, Costs { sync, ..NO_COSTS }, 160);
+    let syncs = syncs_under_load(|_| {}, Costs { sync, ..NO_COSTS }, 160);
     assert!(syncs.len() >= 2, "{syncs:?}");
     for pair in syncs.windows(2) {
         assert!(pair[1].at.since(pair[0].at) + TICK >= 2 * sync, "{syncs:?}");

@@ -5,17 +5,16 @@ use std::time::Duration;
 use quorate_machine::{NodeId, Rng};
 use quorate_replica::{
     Change, Command, Event,
-    persistent::{Message, Persistent},
+    persistent::{Message, Settings},
 };
 
 use crate::{
     databases::{Cluster, STREAM_TIMEOUT},
-    ledger::Ledger,
     persistent::{ALL, SECOND, with_absent_follower},
 };
 
 /// A cluster with these settings, and a follower that has just returned and needs a snapshot of 150 kB.
-fn with_stream(settings: fn(Persistent<Ledger>) -> Persistent<Ledger>) -> (Cluster, NodeId) {
+fn with_stream(settings: fn(&mut Settings)) -> (Cluster, NodeId) {
     let (mut cluster, _, absent) = with_absent_follower(1);
     cluster.settings = settings;
     for id in cluster.running() {
@@ -38,7 +37,7 @@ fn is_chunk(message: &Message) -> bool {
 
 #[test]
 pub(crate) fn a_stream_keeps_to_its_rate_limit() {
-    let (mut cluster, follower) = with_stream(|ledger| ledger.with_stream_bytes_per_second(20_000));
+    let (mut cluster, follower) = with_stream(|settings| settings.stream_bytes_per_second = 20_000);
     cluster.run(4 * SECOND);
     let bytes = cluster.counters(follower).bytes_received;
     assert!((70_000..=82_000).contains(&bytes), "{bytes}");
@@ -47,10 +46,13 @@ pub(crate) fn a_stream_keeps_to_its_rate_limit() {
 
 #[test]
 pub(crate) fn the_largest_settings_are_no_limits() {
-    let (mut cluster, _) = with_stream(|ledger| {
-        let ledger = ledger.with_sync_interval(Duration::MAX).with_stream_timeout(Duration::MAX);
-        let ledger = ledger.with_stream_bytes_per_second(u64::MAX).with_backlog_bytes_max(u64::MAX);
-        ledger.with_trailing_log_bytes(u64::MAX).with_sessions_max(u32::MAX)
+    let (mut cluster, _) = with_stream(|settings| {
+        settings.sync_interval = Duration::MAX;
+        settings.stream_timeout = Duration::MAX;
+        settings.stream_bytes_per_second = u64::MAX;
+        settings.backlog_bytes_max = u64::MAX;
+        settings.trailing_log_bytes = u64::MAX;
+        settings.sessions_max = u32::MAX;
     });
     cluster.run_with_writes(2 * SECOND, 1000);
     cluster.settle_and_check(&ALL);
@@ -59,7 +61,7 @@ pub(crate) fn the_largest_settings_are_no_limits() {
 
 #[test]
 pub(crate) fn a_stream_fails_if_its_backlog_outgrows_the_limit() {
-    let (mut cluster, follower) = with_stream(|ledger| ledger.with_backlog_bytes_max(10_000));
+    let (mut cluster, follower) = with_stream(|settings| settings.backlog_bytes_max = 10_000);
     cluster.run_with_writes(2 * SECOND, 1000);
     let [(_, Event::StreamFailed { to, why })] = &cluster.incidents[..] else {
         panic!("{:?}", cluster.incidents);
@@ -71,7 +73,7 @@ pub(crate) fn a_stream_fails_if_its_backlog_outgrows_the_limit() {
 
 #[test]
 pub(crate) fn the_stream_of_a_lost_follower_is_closed() {
-    let (mut cluster, follower) = with_stream(|ledger| ledger.with_backlog_bytes_max(10_000));
+    let (mut cluster, follower) = with_stream(|settings| settings.backlog_bytes_max = 10_000);
     cluster.run(SECOND / 2);
     assert_eq!(streams_opened(&cluster), 1);
 
@@ -89,7 +91,7 @@ pub(crate) fn the_stream_of_a_lost_follower_is_closed() {
 
 #[test]
 pub(crate) fn the_stream_of_a_follower_that_has_caught_up_is_closed() {
-    let (mut cluster, follower) = with_stream(|ledger| ledger.with_backlog_bytes_max(10_000));
+    let (mut cluster, follower) = with_stream(|settings| settings.backlog_bytes_max = 10_000);
     cluster.run(2 * SECOND);
     assert_eq!(cluster.counters(follower).installed, 1);
     cluster.run_with_writes(SECOND, 1000);
@@ -98,7 +100,7 @@ pub(crate) fn the_stream_of_a_follower_that_has_caught_up_is_closed() {
 
 #[test]
 pub(crate) fn lost_chunks_are_retransmitted() {
-    let (mut cluster, _) = with_stream(|ledger| ledger);
+    let (mut cluster, _) = with_stream(|_| {});
     let mut rng = Rng::new(1);
     cluster.lab.lose(move |_, _, message| is_chunk(message) && rng.below(10) == 0);
     cluster.settle_and_check(&ALL);
@@ -107,7 +109,7 @@ pub(crate) fn lost_chunks_are_retransmitted() {
 
 #[test]
 pub(crate) fn late_chunks_of_an_earlier_stream_are_ignored() {
-    let (mut cluster, follower) = with_stream(|ledger| ledger);
+    let (mut cluster, follower) = with_stream(|_| {});
     cluster.lab.lose(move |_, to, message| to == follower && is_chunk(message));
     cluster.run(SECOND / 2);
     let late = cluster.lab.lost();
@@ -127,7 +129,7 @@ pub(crate) fn late_chunks_of_an_earlier_stream_are_ignored() {
 /// The counters behind these ids are not stored, so a restart resets them as a wipe or a restore does.
 #[test]
 fn requests_and_streams_get_new_ids_after_a_restart() {
-    let (mut cluster, _) = with_stream(|ledger| ledger);
+    let (mut cluster, _) = with_stream(|_| {});
     cluster.lab.lose(|_, _, message| format!("{message:?}").contains("Opened"));
     let [before, after] = [(); 2].map(|()| {
         for id in ALL {
@@ -146,7 +148,7 @@ fn requests_and_streams_get_new_ids_after_a_restart() {
 
 #[test]
 pub(crate) fn a_stream_survives_a_link_on_which_a_chunk_outlasts_an_election_timeout() {
-    let (mut cluster, follower) = with_stream(|ledger| ledger);
+    let (mut cluster, follower) = with_stream(|_| {});
     cluster.slow_link_to.set(Some(follower));
     cluster.run(240 * SECOND);
     assert_eq!(streams_opened(&cluster), 1);
@@ -169,7 +171,7 @@ pub(crate) fn leaders_whose_databases_hang_transfer_their_leadership() {
 
 #[test]
 pub(crate) fn the_snapshot_of_a_follower_whose_database_hangs_is_released() {
-    let (mut cluster, follower) = with_stream(|ledger| ledger);
+    let (mut cluster, follower) = with_stream(|_| {});
     cluster.busy_until.insert(follower, cluster.lab.now() + 10 * STREAM_TIMEOUT + 2 * SECOND);
     cluster.run(10 * STREAM_TIMEOUT + 2 * SECOND);
     let [(_, Event::StreamFailed { to, why })] = &cluster.incidents[..] else {
@@ -183,7 +185,7 @@ pub(crate) fn the_snapshot_of_a_follower_whose_database_hangs_is_released() {
 
 #[test]
 pub(crate) fn a_node_that_is_removed_during_its_stream_receives_no_more() {
-    let (mut cluster, follower) = with_stream(|ledger| ledger);
+    let (mut cluster, follower) = with_stream(|_| {});
     cluster.run(SECOND / 4);
     assert_eq!(streams_opened(&cluster), 1);
 

@@ -179,7 +179,7 @@ fn few_outstanding(id: NodeId) -> Config {
 
 #[test]
 fn checks_without_a_leader_leave_no_reads_behind() {
-    let mut cluster = Cluster::with(1, few_outstanding, |ledger| ledger);
+    let mut cluster = Cluster::with(1, few_outstanding, |_| {});
     for _ in 0..OUTSTANDING_MAX {
         assert_not_ready(&mut cluster, NodeId(1), NotReady::NoLeader);
     }
@@ -188,7 +188,7 @@ fn checks_without_a_leader_leave_no_reads_behind() {
 
 #[test]
 fn an_overloaded_node_does_not_blame_the_network() {
-    let mut cluster = Cluster::with(1, few_outstanding, |ledger| ledger);
+    let mut cluster = Cluster::with(1, few_outstanding, |_| {});
     cluster.run(SECOND);
     let leader = cluster.leader().unwrap();
     for _ in 0..OUTSTANDING_MAX {

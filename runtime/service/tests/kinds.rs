@@ -158,20 +158,19 @@ impl Kind for Sessions<InMemory> {
 }
 
 /// Only log compaction and a stop sync the database.
-fn persistent(config: &Config, database: &Tally) -> Persistent<Tally> {
-    let state = Persistent::new(database.clone()).with_sync_interval(Duration::from_secs(3_600));
-    state.with_trailing_log_bytes(2 * config.replica.snapshot_log_bytes_min)
+fn rarely_synced(mut config: Config) -> Config {
+    config.replica.persistent.sync_interval = Duration::from_secs(3_600);
+    config.replica.persistent.trailing_log_bytes = 2 * config.replica.snapshot_log_bytes_min;
+    config
 }
 
 impl Kind for Persistent<Tally> {
     fn start(config: Config, database: &Tally) -> Result<Node<Self>, StartError> {
-        let state = persistent(&config, database);
-        start_database(config, state)
+        start_database(rarely_synced(config), Persistent::new(database.clone()))
     }
 
     fn restore(file: &[u8], config: Config, database: &Tally) -> Result<Node<Self>, StartError> {
-        let state = persistent(&config, database);
-        Node::start_persistent_from(file, config, state)
+        Node::start_persistent_from(file, rarely_synced(config), Persistent::new(database.clone()))
     }
 
     fn backup(node: &Node<Self>) -> Option<Vec<u8>> {

@@ -22,6 +22,7 @@ pub struct Config {
     pub id: NodeId,
     /// All nodes including this one, in the same order everywhere. Earlier ones take over first as
     /// coordinator.
+    #[cfg_attr(feature = "serde", serde(deserialize_with = "quorate_machine::config_file::list"))]
     pub nodes: Vec<NodeId>,
     /// A node that does not respond within this time is assumed to have crashed. If it has not, nodes can
     /// decide differently. So it must exceed a round trip plus the disk syncs on both nodes.

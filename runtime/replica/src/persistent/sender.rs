@@ -17,7 +17,6 @@ use super::{
     Task,
     message::StreamMessage,
     pacing::{Pacing, WINDOW_CHUNKS},
-    settings::Settings,
     task::Effects,
 };
 use crate::Config;
@@ -76,12 +75,15 @@ struct Outgoing {
 }
 
 impl Sender {
-    pub(super) fn new(config: &Config, settings: Settings) -> Self {
+    pub(super) fn new(config: &Config) -> Self {
         let chunk_bytes_max = config.raft.snapshot_part_bytes_max as u64;
-        let pacing =
-            Pacing::new(chunk_bytes_max, settings.stream_bytes_per_second, config.raft.election_timeout);
+        let pacing = Pacing::new(
+            chunk_bytes_max,
+            config.persistent.stream_bytes_per_second,
+            config.raft.election_timeout,
+        );
         Self {
-            timeout: settings.stream_timeout,
+            timeout: config.persistent.stream_timeout,
             chunk_bytes_max,
             pacing,
             streams: BTreeMap::new(),

@@ -84,21 +84,23 @@ impl Cluster {
 
     /// Draws a node's settings, which differ between nodes and from one start to the next. Under load, they
     /// always let a follower catch up.
-    fn settings(self, database: Database, plan: &Plan, rng: &mut Rng) -> Persistent<Database> {
+    fn settings(self, plan: &Plan, rng: &mut Rng) -> persistent::Settings {
         let (rate, backlog) = if self == Self::Enduring {
             (pick(rng, &[8 << 10, 100 << 20]), pick(rng, &[64 << 10, 4 << 30]))
         } else {
             (pick(rng, &[0, 4 << 10, 100 << 20]), pick(rng, &[0, 200, 4 << 30, 4 << 30]))
         };
 
-        Persistent::new(database)
-            .with_trailing_log_bytes(pick(rng, &[0, 0, 200, 32 << 20]))
-            .with_archive_bytes_max(pick(rng, &[0, 300, 1 << 30]))
-            .with_sync_interval(pick(rng, &[0, 100, 1_000, 3_600_000].map(Duration::from_millis)))
-            .with_stream_bytes_per_second(rate)
-            .with_stream_timeout(pick(rng, &[0, 60].map(Duration::from_secs)))
-            .with_backlog_bytes_max(backlog)
-            .with_sessions_max(if self.sessions_expire(plan) { pick(rng, &[0, 2, 5]) } else { MANY_SESSIONS })
+        let mut settings = persistent::Settings::default();
+        settings.trailing_log_bytes = pick(rng, &[0, 0, 200, 32 << 20]);
+        settings.archive_bytes_max = pick(rng, &[0, 300, 1 << 30]);
+        settings.sync_interval = pick(rng, &[0, 100, 1_000, 3_600_000].map(Duration::from_millis));
+        settings.stream_bytes_per_second = rate;
+        settings.stream_timeout = pick(rng, &[0, 60].map(Duration::from_secs));
+        settings.backlog_bytes_max = backlog;
+        settings.sessions_max =
+            if self.sessions_expire(plan) { pick(rng, &[0, 2, 5]) } else { MANY_SESSIONS };
+        settings
     }
 }
 
@@ -118,8 +120,9 @@ impl Subject for Cluster {
         let recover = move |image, seed: Seed, now| {
             let mut rng = Rng::new(seed.number()).fork(2);
             let archive = database.disk.borrow().archive.clone();
-            let state = cluster.settings(database, &plan, &mut rng);
-            let mut applier = Applier::open(state, cluster.limits(id, &plan), &owner(id))?;
+            let mut config = cluster.limits(id, &plan);
+            config.persistent = cluster.settings(&plan, &mut rng);
+            let mut applier = Applier::open(Persistent::new(database), config, &owner(id))?;
             if rng.below(4) > 0 {
                 applier = applier.with_archive(|bytes_max| archive.open(bytes_max));
             }

@@ -89,7 +89,7 @@ impl SecondVersion for Sessions<bank_v2::Bank> {
 
 impl Program for Persistent<DatabaseV1> {
     fn start(config: Config, disk: Disk) -> Result<Node<Self>, StartError> {
-        start_database(config, without_archive(DatabaseV1(disk)))
+        start_database(without_archive(config), Persistent::new(DatabaseV1(disk)))
     }
 
     fn deposit(node: &Node<Self>, Deposit { session, number, id }: Deposit) -> Option<Reply> {
@@ -108,7 +108,7 @@ impl FirstVersion for Persistent<DatabaseV1> {
 impl Program for Persistent<DatabaseV2> {
     fn start(mut config: Config, disk: Disk) -> Result<Node<Self>, StartError> {
         config.version = VERSION;
-        start_database(config, without_archive(DatabaseV2::open(disk).unwrap()))
+        start_database(without_archive(config), Persistent::new(DatabaseV2::open(disk).unwrap()))
     }
 
     fn deposit(node: &Node<Self>, Deposit { session, number, id }: Deposit) -> Option<Reply> {
@@ -132,6 +132,7 @@ impl SecondVersion for Persistent<DatabaseV2> {
 }
 
 /// Without an archive, a follower that is behind the log receives a snapshot, and so the rows of its sender.
-fn without_archive<S>(database: S) -> Persistent<S> {
-    Persistent::new(database).with_archive_bytes_max(0)
+fn without_archive(mut config: Config) -> Config {
+    config.replica.persistent.archive_bytes_max = 0;
+    config
 }

@@ -133,6 +133,7 @@ fn gossip() {
 fn transactions() {
     check_table::<quorate_txn::commit::Config>(&json!({ "id": 1, "vote_timeout": millis(700) }));
     check_table::<quorate_txn::saga::executor::Config>(&json!({ "id": 1, "retry_after": millis(700) }));
+    check::<quorate_txn::saga::replicated::Settings>(&json!({ "retry_after": millis(700) }));
     check_table::<quorate_txn::three_phase::Config>(
         &json!({ "id": 1, "nodes": [1], "timeout": millis(700) }),
     );

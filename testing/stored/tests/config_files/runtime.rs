@@ -10,6 +10,7 @@ use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
 use super::{
+    empty::assert_empty_values_are_errors,
     every_type::{durations_as_text, tables},
     loaders::{Flattened, LOADERS, Loader},
 };
@@ -82,6 +83,10 @@ fn every_replica_setting(raft: &Value) -> Value {
     json!({
         "raft": raft, "commands_max": 1, "give_up_after": "2s", "retry_after": "3s", "snapshot_log_bytes_min": 4,
         "snapshot_piece_bytes": 5,
+        "persistent": {
+            "trailing_log_bytes": 6, "archive_bytes_max": 7, "sync_interval": "8s", "stream_bytes_per_second": 9,
+            "stream_timeout": "10s", "backlog_bytes_max": 11, "sessions_max": 12,
+        },
     })
 }
 
@@ -138,6 +143,15 @@ fn the_shortest_file_equals_the_constructor() {
 
 #[test]
 fn every_setting_reaches_its_field() {
+    let mut persistent = service().replica.persistent;
+    persistent.trailing_log_bytes = 6;
+    persistent.archive_bytes_max = 7;
+    persistent.sync_interval = Duration::from_secs(8);
+    persistent.stream_bytes_per_second = 9;
+    persistent.stream_timeout = Duration::from_secs(10);
+    persistent.backlog_bytes_max = 11;
+    persistent.sessions_max = 12;
+
     let raft = every_raft_setting();
     let replica = ReplicaConfig {
         raft: serde_json::from_value(raft.clone()).unwrap(),
@@ -146,6 +160,7 @@ fn every_setting_reaches_its_field() {
         retry_after: Duration::from_secs(3),
         snapshot_log_bytes_min: 4,
         snapshot_piece_bytes: 5,
+        persistent,
     };
     assert_reads(&every_replica_setting(&raft), &replica);
 
@@ -274,27 +289,9 @@ fn an_unknown_field_is_an_error_at_every_level() {
 
 #[test]
 fn an_empty_value_is_an_error_that_names_its_field() {
-    fn check<T: DeserializeOwned + Debug>(file: &Value, more_tables: &[&str]) {
-        for pointer in tables(file, "").iter().map(String::as_str).chain(more_tables.iter().copied()) {
-            for name in file.pointer(pointer).unwrap().as_object().unwrap().keys() {
-                let mut template = file.clone();
-                template.pointer_mut(pointer).unwrap()[name] = json!("EMPTY");
-                let yaml = yaml_serde::to_string(&template).unwrap();
-                for empty in ["", "~", "null", "''"] {
-                    let result = yaml_serde::from_str::<T>(&yaml.replace("EMPTY", empty));
-                    let Err(error) = result else { panic!("{pointer}/{name} may be {empty:?}") };
-                    assert!(error.to_string().contains(name), "{pointer}/{name} is {empty:?}: {error}");
-                }
-
-                template.pointer_mut(pointer).unwrap()[name] = json!("");
-                assert!(Loader::Toml.load::<T>(&template).is_err(), "{pointer}/{name} may be empty in TOML");
-            }
-        }
-    }
-
-    check::<Config>(&every_service_setting(), &["/nodes/2"]);
-    check::<ReplicaConfig>(&every_replica_setting(&every_raft_setting()), &[]);
-    check::<GroupConfig>(&every_group_setting().1, &[]);
+    assert_empty_values_are_errors::<Config>(&every_service_setting(), &["/nodes/2"]);
+    assert_empty_values_are_errors::<ReplicaConfig>(&every_replica_setting(&every_raft_setting()), &[]);
+    assert_empty_values_are_errors::<GroupConfig>(&every_group_setting().1, &[]);
 }
 
 #[test]

@@ -32,17 +32,18 @@ impl Workload for Cluster {
         trial.vary("snapshot_log_bytes_min", &mut config.snapshot_log_bytes_min);
         trial.vary("snapshot_piece_bytes", &mut config.snapshot_piece_bytes);
 
+        let settings = &mut config.persistent;
+        settings.trailing_log_bytes = trial.get("trailing_log_bytes").unwrap_or(100);
+        settings.archive_bytes_max = trial.get("archive_bytes_max").unwrap_or(1 << 30);
+        settings.sync_interval = trial.get("sync_interval").unwrap_or(INTERVAL);
+        settings.stream_bytes_per_second = trial.get("stream_bytes_per_second").unwrap_or(1 << 20);
+        settings.stream_timeout = trial.get("stream_timeout").unwrap_or(INTERVAL);
+        settings.backlog_bytes_max = trial.get("backlog_bytes_max").unwrap_or(1 << 30);
+        settings.sessions_max = trial.get("sessions_max").unwrap_or(16);
+
         let previous = self.appliers.remove(&id);
         let words = previous.as_ref().map_or_default(|applier| applier.state().clone());
-        let mut state = Persistent::new(words)
-            .with_trailing_log_bytes(trial.get("trailing_log_bytes").unwrap_or(100))
-            .with_archive_bytes_max(trial.get("archive_bytes_max").unwrap_or(1 << 30))
-            .with_sync_interval(trial.get("sync_interval").unwrap_or(INTERVAL))
-            .with_stream_bytes_per_second(trial.get("stream_bytes_per_second").unwrap_or(1 << 20))
-            .with_stream_timeout(trial.get("stream_timeout").unwrap_or(INTERVAL))
-            .with_backlog_bytes_max(trial.get("backlog_bytes_max").unwrap_or(1 << 30))
-            .with_sessions_max(trial.get("sessions_max").unwrap_or(16));
-
+        let mut state = Persistent::new(words);
         let owner = Owner::new("cluster", id, 1);
         if previous.is_none() {
             initialize(&mut state, &owner).unwrap();

@@ -1,22 +1,23 @@
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use quorate_machine::{NodeId, settings::duration};
-use serde::{Deserialize, Serialize};
+use quorate_machine::{
+    NodeId,
+    config_file::{Optional, Table},
+    settings::FileDuration,
+};
+use serde::{Deserialize, Deserializer, Serialize};
 
 use crate::saga::{Config, Plan};
 
 /// The settings of a cluster's sagas, which should be the same on all nodes. They are those of an executor's [`Config`],
 /// with the same defaults. In a file, each of them is optional.
-#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-#[serde(default, deny_unknown_fields)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize)]
 #[non_exhaustive]
 pub struct Settings {
     /// How long a call may take: [`Config::call_timeout`].
-    #[serde(deserialize_with = "duration")]
     pub call_timeout: Duration,
     /// The backoff before the first retry: [`Config::retry_after`].
-    #[serde(deserialize_with = "duration")]
     pub retry_after: Duration,
     /// After how many attempts a call is abandoned or stuck: [`Config::attempts_max`].
     pub attempts_max: u32,
@@ -25,7 +26,6 @@ pub struct Settings {
     /// The maximum number of open sagas: [`Config::sagas_max`].
     pub sagas_max: usize,
     /// How long an id and its outcome are remembered at least: [`Config::remember_for`].
-    #[serde(deserialize_with = "duration")]
     pub remember_for: Duration,
     /// The memory in which older outcomes are remembered too: [`Config::remember_bytes`].
     pub remember_bytes: usize,
@@ -85,5 +85,36 @@ impl Default for Settings {
             remember_bytes: config.remember_bytes,
             remembered_max: config.remembered_max,
         }
+    }
+}
+
+/// The settings that a file gives. They have the order of [`Settings`], on which binary formats rely.
+#[derive(Default, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+struct SettingsFile {
+    call_timeout: Optional<FileDuration>,
+    retry_after: Optional<FileDuration>,
+    attempts_max: Optional<u32>,
+    running_max: Optional<usize>,
+    sagas_max: Optional<usize>,
+    remember_for: Optional<FileDuration>,
+    remember_bytes: Optional<usize>,
+    remembered_max: Optional<usize>,
+}
+
+impl<'de> Deserialize<'de> for Settings {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        let Table::<SettingsFile>(file) = Table::deserialize(deserializer)?;
+        let default = Self::default();
+        Ok(Self {
+            call_timeout: file.call_timeout.or(default.call_timeout),
+            retry_after: file.retry_after.or(default.retry_after),
+            attempts_max: file.attempts_max.or(default.attempts_max),
+            running_max: file.running_max.or(default.running_max),
+            sagas_max: file.sagas_max.or(default.sagas_max),
+            remember_for: file.remember_for.or(default.remember_for),
+            remember_bytes: file.remember_bytes.or(default.remember_bytes),
+            remembered_max: file.remembered_max.or(default.remembered_max),
+        })
     }
 }

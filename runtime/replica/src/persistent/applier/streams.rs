@@ -144,7 +144,7 @@ impl<S: PersistentStateMachine, Q: Query<S>> Applier<S, Q> {
 
     /// Ends the streams with the longest backlogs until the others can grow by this much.
     fn free_backlog_space(&mut self, bytes: u64) {
-        let max = self.settings.backlog_bytes_max;
+        let max = self.config.persistent.backlog_bytes_max;
         loop {
             let backlogs = self.outgoing.values().filter_map(Outgoing::backlog_bytes);
             let needed: u64 = backlogs.map(|backlog| backlog + bytes).sum();
