@@ -1,4 +1,5 @@
-//! Gossip's transport. A datagram is the protocol, the sender's cluster, and a message or none.
+//! Gossip's transport. A datagram is the protocol, the sender's cluster, whether a message follows, and that message.
+//! This header keeps clusters apart, so the message has an empty label.
 
 use std::net::{SocketAddr, UdpSocket};
 
@@ -15,7 +16,10 @@ pub(super) struct Udp {
 
 impl Udp {
     pub(super) fn send(&self, address: SocketAddr, message: Option<&Message>) {
-        let Ok(datagram) = postcard::to_vec(&(PROTOCOL, self.cluster, message)) else { return };
+        let Ok(mut datagram) = postcard::to_vec(&(PROTOCOL, self.cluster, message.is_some())) else { return };
+        if let Some(message) = message {
+            datagram.extend(message.to_bytes(""));
+        }
         let _ = self.socket.send_to(&datagram, address); // gossip tolerates loss
     }
 
@@ -23,15 +27,15 @@ impl Udp {
         let mut buffer = vec![0; 1 << 16];
         loop {
             let Ok((length, source)) = self.socket.recv_from(&mut buffer) else { continue };
-            let datagram = postcard::from_bytes::<(_, _, Option<Message>)>(&buffer[..length]);
-            let Ok((PROTOCOL, cluster, message)) = datagram else { continue };
+            let header = postcard::take_from_bytes(&buffer[..length]);
+            let Ok(((PROTOCOL, cluster, has_message), body)) = header else { continue };
 
             if let Err(reason) = self.cluster.admit(source, cluster) {
                 warn(&reason);
-                if message.is_some() {
+                if has_message {
                     self.send(source, None); // so that the sender logs the reason too
                 }
-            } else if let Some(message) = message {
+            } else if let Ok(message) = Message::from_bytes("", body) {
                 let Ok(()) = inbox.receive(message.sender.node, First(message)) else { return };
             }
         }

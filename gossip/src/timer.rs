@@ -1,6 +1,6 @@
 use quorate_machine::NodeId;
 
-use crate::message::Errand;
+use crate::message::BroadcastId;
 
 /// A timer. It does nothing if it has become obsolete by the time it is due.
 ///
@@ -12,7 +12,7 @@ pub(crate) enum Timer {
     /// A probe has timed out: start indirect probes.
     ProbeTimeout { number: u64 },
     /// A probe on behalf of another node has timed out: send a nack.
-    Silent { number: u64 },
+    Nack { number: u64 },
     /// Gossip the pending updates.
     Gossip,
     /// Ping some lost addresses, and forget nodes that have been gone for long.
@@ -22,7 +22,7 @@ pub(crate) enum Timer {
     /// Retry the request for this node's keys.
     Want(NodeId),
     /// Retransmit the unacknowledged subranges of a broadcast.
-    Tell(Errand),
+    Tell(BroadcastId),
     /// Stop waiting for acknowledgements of the leave.
     Leave,
 }

@@ -1,6 +1,9 @@
 //! A sender holds a broadcast back only from the members that still need a much earlier one.
 
-use quorate_gossip::{Body, Command, Effect, Errand, Gossip, NodeId, Stepper};
+use quorate_gossip::{
+    Command, Effect, Gossip, NodeId, Stepper,
+    message::{Body, BroadcastId},
+};
 
 use super::{
     broadcasts::WINDOW,
@@ -14,7 +17,7 @@ const CRASHED: u64 = 1 + OTHERS;
 
 /// Starts the broadcast with this number, and returns the ranges that healthy members are sent immediately. Those
 /// members respond, and have the same table as the sender.
-fn broadcast(sender: &mut Stepper<Gossip>, millis: u64, number: u64) -> Vec<Errand> {
+fn broadcast(sender: &mut Stepper<Gossip>, millis: u64, number: u64) -> Vec<BroadcastId> {
     sender.submit(at(millis), Command::Tell("hello".into()));
 
     let mut ranges = Vec::new();
@@ -25,13 +28,13 @@ fn broadcast(sender: &mut Stepper<Gossip>, millis: u64, number: u64) -> Vec<Erra
         }
 
         if let Body::Ping(ping) = message.body {
-            receive_from(sender, millis, to, Body::Pong(ping));
+            receive_from(sender, millis, to, Body::Ack(ping));
         }
-        if let Body::Tell { errand, .. } = message.body {
+        if let Body::Tell { broadcast_id, .. } = message.body {
             // An earlier broadcast is a detour to the crashed member, which fails too.
-            if errand.number == number {
-                ranges.push(errand);
-                receive_from(sender, millis, to, Body::Told(errand));
+            if broadcast_id.number == number {
+                ranges.push(broadcast_id);
+                receive_from(sender, millis, to, Body::Told(broadcast_id));
             }
         }
     }

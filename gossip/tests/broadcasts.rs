@@ -3,7 +3,10 @@
 use core::{ops::Range, time::Duration};
 use std::collections::BTreeSet;
 
-use quorate_gossip::{Body, Builder, Command, Errand, Event, Gossip, Lab, NodeId, Stepper};
+use quorate_gossip::{
+    Builder, Command, Event, Gossip, Lab, NodeId, Stepper,
+    message::{Body, BroadcastId},
+};
 
 use super::driver::{
     Delegation, acknowledge, broadcast, count_messages, delegations_at, lab, lone_node, ms, receive_at,
@@ -43,7 +46,7 @@ fn settled_group(members: u64) -> Lab<Gossip> {
 /// Broadcasts until that completes, and returns the members that the sender knew but has not reached.
 fn missed_by_broadcast(lab: &mut Lab<Gossip>, sender: u64) -> BTreeSet<NodeId> {
     let sender = NodeId(sender);
-    let members = lab.node(sender).expect("a running node").members();
+    let members = lab.node(sender).expect("a running node").peers();
     let known: BTreeSet<_> = members.map(|member| member.id).collect();
     let mut reached = BTreeSet::new();
     lab.take_events();
@@ -86,7 +89,9 @@ fn served_directly(node: &mut Stepper<Gossip>, millis: u64) -> BTreeSet<u64> {
     let mut burst = broadcast(node, millis);
     while !burst.is_empty() {
         assert!(burst.len() as u64 <= BURST_MAX, "a burst of {} messages", burst.len());
-        served.extend(burst.iter().filter(|sent| sent.errand.first == sent.errand.last).map(|sent| sent.to));
+        served.extend(
+            burst.iter().filter(|sent| sent.broadcast_id.first == sent.broadcast_id.last).map(|sent| sent.to),
+        );
         burst = next_burst(node, millis, &burst);
     }
     served
@@ -117,7 +122,7 @@ pub(crate) fn a_crash_and_steady_broadcasts_do_not_defeat_the_confirmation() {
 
     // Only the last broadcast is far enough ahead to do harm. Losing the others keeps the test cheap.
     lab.lose(|_, _, message| {
-        matches!(message.body, Body::Tell { errand: Errand { number: 3..LAST, .. }, .. })
+        matches!(message.body, Body::Tell { broadcast_id: BroadcastId { number: 3..LAST, .. }, .. })
     });
     let first = lab.submit(NodeId(1), Command::Tell("first".into()));
     for nth in 2..=LAST {
@@ -153,8 +158,8 @@ pub(crate) fn a_sender_that_has_just_joined_reaches_the_members_that_joined_befo
 #[test]
 pub(crate) fn a_large_table_displaces_no_member_that_is_known_to_be_new() {
     let mut node = node_after_mass_join(2..50);
-    let claims = (50..500).map(up).collect();
-    receive_at(&mut node, 0, Body::Compared { more: false }, claims);
+    let updates = (50..500).map(up).collect();
+    receive_at(&mut node, 0, Body::Synced { more: false }, updates);
     assert_eq!(served_directly(&mut node, 0), (2..50).chain(500 - FETCHED..500).collect());
 }
 
@@ -194,8 +199,8 @@ pub(crate) fn a_confirmation_is_retried_after_its_own_timeout() {
 pub(crate) fn a_sender_that_has_just_joined_a_quiet_group_needs_no_confirmation() {
     let mut lab = settled_group(80);
     let direct = count_messages(&mut lab, |from, message| {
-        let Body::Tell { errand, .. } = message.body else { return 0 };
-        usize::from(from == errand.origin && errand.first == errand.last)
+        let Body::Tell { broadcast_id, .. } = message.body else { return 0 };
+        usize::from(from == broadcast_id.origin && broadcast_id.first == broadcast_id.last)
     });
 
     start(&mut lab, 81);

@@ -1,6 +1,6 @@
 //! Groups with a history: reused addresses, departed members, removed keys and replaced processes.
 
-use quorate_gossip::{Body, Command, Config, NodeId, Refusal, Tag};
+use quorate_gossip::{Command, Config, NodeId, Refusal, Tag, message::Body};
 use quorate_sim::depth;
 
 use super::{
@@ -49,17 +49,15 @@ pub(crate) fn an_indirect_probe_of_a_reused_address_is_not_acknowledged() {
     let [requester, target, other] = [2, 3, 4];
     let acknowledges = |responder| {
         let mut relay = member_among(3);
-        receive_from(&mut relay, 0, requester, Body::Relay { number: 7, target: NodeId(target) });
+        receive_from(&mut relay, 0, requester, Body::PingReq { number: 7, target: NodeId(target) });
         let Body::Ping(number) = sent_at(&mut relay, 0)[0].body else { panic!("it pings the target") };
 
-        receive_from(&mut relay, 0, responder, Body::Pong(number));
-        sent_at(&mut relay, 0).iter().any(|message| message.body == Body::Pong(7))
+        receive_from(&mut relay, 0, responder, Body::Ack(number));
+        sent_at(&mut relay, 0).iter().any(|message| message.body == Body::Ack(7))
     };
     assert_eq!([target, other].map(acknowledges), [true, false]);
 }
 
-/// Members before 0.1.1 acknowledge an indirect probe no matter which node responds, so they must not be
-/// asked.
 #[test]
 pub(crate) fn a_response_from_another_id_fails_the_probe_without_indirect_probes() {
     let mut fleet = Fleet::new(1, 4, |_| {});
@@ -158,9 +156,9 @@ pub(crate) fn attempts_to_heal_are_few_and_carry_no_updates() {
         assert_eq!(fleet.set(fleet.members[0], "round", Some(&round.to_string())), Ok(()));
         fleet.crowd.run_for(SECOND / 10);
     }
-    let (pings, claims) = fleet.crowd.around.undelivered;
+    let (pings, updates) = fleet.crowd.around.undelivered;
     assert!((20..=100).contains(&pings), "{pings} pings by two members in ten rounds");
-    assert_eq!(claims, pings, "each says only that its receiver is considered down");
+    assert_eq!(updates, pings, "each says only that its receiver is considered down");
 }
 
 #[test]

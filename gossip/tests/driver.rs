@@ -4,8 +4,8 @@ use core::time::Duration;
 use std::{cell::Cell, rc::Rc};
 
 use quorate_gossip::{
-    Body, Builder, Claim, Command, Effect, Errand, Event, Gossip, Lab, Message, NodeId, Seed, Status,
-    Stepper, Time, Version,
+    Builder, Command, Effect, Event, Gossip, Lab, Message, NodeId, Seed, Stepper, Time,
+    message::{Body, BroadcastId, Incarnation, Status, Update},
 };
 
 pub(crate) const SECOND: Duration = Duration::from_secs(1);
@@ -18,14 +18,14 @@ pub(crate) fn at(millis: u64) -> Time {
     Time::ZERO + ms(millis)
 }
 
-pub(crate) fn claim(id: u64, number: u64, address: &str) -> Claim {
-    let version = Version { number, life: 1 };
+pub(crate) fn update(id: u64, number: u64, address: &str) -> Update {
+    let version = Incarnation { number, life: 1 };
     let address = address.to_owned().into();
-    Claim { node: NodeId(id), version, status: Status::Up, by: NodeId(0), keys: 0, address }
+    Update { node: NodeId(id), version, status: Status::Up, by: NodeId(0), keys: 0, address }
 }
 
-pub(crate) fn up(id: u64) -> Claim {
-    claim(id, 0, "address")
+pub(crate) fn up(id: u64) -> Update {
+    update(id, 0, "address")
 }
 
 pub(crate) fn lan() -> Builder {
@@ -39,8 +39,8 @@ pub(crate) fn lone_node(seed: u64) -> Stepper<Gossip> {
 /// A node that knows `others` members, none of which ever responds. It has no updates to gossip.
 pub(crate) fn node_among(builder: Builder, others: u64) -> Stepper<Gossip> {
     let mut node = Stepper::new(builder.start(Seed::from_parts(1, 0), Time::ZERO).expect("valid settings"));
-    let claims = (2..2 + others).map(up).collect();
-    receive_at(&mut node, 0, Body::Compared { more: false }, claims);
+    let updates = (2..2 + others).map(up).collect();
+    receive_at(&mut node, 0, Body::Synced { more: false }, updates);
     node
 }
 
@@ -52,19 +52,19 @@ pub(crate) fn member_among(others: u64) -> Stepper<Gossip> {
     node
 }
 
-pub(crate) fn receive(node: &mut Stepper<Gossip>, sender: Claim, body: Body, claims: Vec<Claim>) {
-    node.receive(Time::ZERO, sender.node, Message { sender, sum: 0, body, claims });
+pub(crate) fn receive(node: &mut Stepper<Gossip>, sender: Update, body: Body, updates: Vec<Update>) {
+    node.receive(Time::ZERO, sender.node, Message { sender, sum: 0, body, updates });
 }
 
 /// Delivers a message from node 2, whose checksum differs.
-pub(crate) fn receive_at(node: &mut Stepper<Gossip>, millis: u64, body: Body, claims: Vec<Claim>) {
-    node.receive(at(millis), NodeId(2), Message { sender: up(2), sum: 0, body, claims });
+pub(crate) fn receive_at(node: &mut Stepper<Gossip>, millis: u64, body: Body, updates: Vec<Update>) {
+    node.receive(at(millis), NodeId(2), Message { sender: up(2), sum: 0, body, updates });
 }
 
 /// Delivers a message from a member that has the same table.
 pub(crate) fn receive_from(node: &mut Stepper<Gossip>, millis: u64, id: u64, body: Body) {
     let sum = node.machine().summary().sum;
-    node.receive(at(millis), NodeId(id), Message { sender: up(id), sum, body, claims: Vec::new() });
+    node.receive(at(millis), NodeId(id), Message { sender: up(id), sum, body, updates: Vec::new() });
 }
 
 /// Delivers a message from node 2 with the node's own checksum.
@@ -86,14 +86,14 @@ pub(crate) fn sent_at(node: &mut Stepper<Gossip>, millis: u64) -> Vec<Message> {
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) struct Delegation {
     pub(crate) to: u64,
-    pub(crate) errand: Errand,
+    pub(crate) broadcast_id: BroadcastId,
 }
 
 pub(crate) fn delegations_at(node: &mut Stepper<Gossip>, millis: u64) -> Vec<Delegation> {
     let mut delegations = Vec::new();
     for (to, message) in sent_to(node, millis) {
-        if let Body::Tell { errand, .. } = message.body {
-            delegations.push(Delegation { to, errand });
+        if let Body::Tell { broadcast_id, .. } = message.body {
+            delegations.push(Delegation { to, broadcast_id });
         }
     }
     delegations
@@ -107,8 +107,12 @@ pub(crate) fn broadcast(node: &mut Stepper<Gossip>, millis: u64) -> Vec<Delegati
 }
 
 /// Delivers an acknowledgement from a member whose checksum differs.
-pub(crate) fn acknowledge(node: &mut Stepper<Gossip>, millis: u64, Delegation { to, errand }: Delegation) {
-    let ack = Message { sender: up(to), sum: 0, body: Body::Told(errand), claims: Vec::new() };
+pub(crate) fn acknowledge(
+    node: &mut Stepper<Gossip>,
+    millis: u64,
+    Delegation { to, broadcast_id }: Delegation,
+) {
+    let ack = Message { sender: up(to), sum: 0, body: Body::Told(broadcast_id), updates: Vec::new() };
     node.receive(at(millis), NodeId(to), ack);
 }
 

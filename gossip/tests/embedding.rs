@@ -4,14 +4,14 @@ use core::time::Duration;
 use std::{cell::Cell, collections::BTreeMap, rc::Rc};
 
 use quorate_gossip::{
-    Body, Builder, Claim, Command, Effect, Event, Gossip, Lab, Message, NodeId, Seed, Status, Stepper, Time,
-    Why,
+    Builder, Command, Effect, Event, Gossip, Lab, Message, NodeId, Seed, Stepper, Time, Why,
+    message::{Body, Status, Update},
 };
 use quorate_machine::Rng;
 
 use super::driver::{
-    Delegation, SECOND, acknowledge, at, claim, delegations_at, lab, lan, lone_node, member_among,
-    node_among, receive, receive_at, sent_at, settled_lab,
+    Delegation, SECOND, acknowledge, at, delegations_at, lab, lan, lone_node, member_among, node_among,
+    receive, receive_at, sent_at, settled_lab, update,
 };
 
 #[test]
@@ -22,7 +22,7 @@ pub(crate) fn a_round_of_gossip_reaches_as_many_members_as_the_fanout() {
         node.submit(Time::ZERO, Command::Set { key: "key".into(), value: Some("value".into()) });
         let mut sent = sent_at(&mut node, 500);
         sent.retain(|message| {
-            message.body == Body::News && message.claims.iter().any(|claim| claim.node == NodeId(1))
+            message.body == Body::News && message.updates.iter().any(|update| update.node == NodeId(1))
         });
         assert_eq!(sent.len(), fanout);
     }
@@ -36,13 +36,13 @@ pub(crate) fn all_members_get_their_share_of_gossip_and_indirect_probes() {
         let mut node = lone_node(seed);
         node.poll(Time::ZERO); // the first probe finds no member
         for id in 2..8 {
-            receive(&mut node, claim(id, 0, "address"), Body::News, Vec::new());
+            receive(&mut node, update(id, 0, "address"), Body::News, Vec::new());
         }
 
         for now in [SECOND / 5, SECOND, SECOND * 3 / 2].map(|elapsed| Time::ZERO + elapsed) {
             while let Some(effect) = node.poll(now) {
                 let Effect::Send { to, message } = effect else { continue };
-                if let Body::Relay { target, .. } = message.body {
+                if let Body::PingReq { target, .. } = message.body {
                     assert_ne!(to, target);
                     *relays.entry(to).or_default() += 1;
                 } else if message.body == Body::News {
@@ -66,7 +66,7 @@ pub(crate) fn a_failed_probe_is_repeated_by_the_configured_number_of_members() {
         let mut node = node_among(builder, 15);
         sent_at(&mut node, 0);
         let sent = sent_at(&mut node, 300);
-        assert_eq!(sent.iter().filter(|message| matches!(message.body, Body::Relay { .. })).count(), count);
+        assert_eq!(sent.iter().filter(|message| matches!(message.body, Body::PingReq { .. })).count(), count);
     }
 }
 
@@ -81,7 +81,9 @@ pub(crate) fn a_lost_broadcast_is_delivered_although_many_later_ones_overtake_it
     let mut lab = settled_lab(2, Builder::lan);
     lab.take_events();
 
-    lab.lose(|_, _, message| matches!(message.body, Body::Tell { errand, .. } if errand.number == 1));
+    lab.lose(
+        |_, _, message| matches!(message.body, Body::Tell { broadcast_id, .. } if broadcast_id.number == 1),
+    );
     for nth in 0..100 {
         lab.submit(NodeId(1), Command::Tell(nth.to_string().into()));
         lab.run(SECOND / 100);
@@ -134,12 +136,12 @@ pub(crate) fn the_route_of_a_member_survives_a_message_from_its_old_address() {
     let mut node = lone_node(1);
     let mut routes = BTreeMap::new();
     let mut pongs = Vec::new();
-    for sender in [claim(2, 0, "old"), claim(2, 9, "new"), claim(2, 0, "old"), claim(2, 9, "new")] {
+    for sender in [update(2, 0, "old"), update(2, 9, "new"), update(2, 0, "old"), update(2, 9, "new")] {
         receive(&mut node, sender, Body::Ping(1), Vec::new());
         while let Some(effect) = node.poll(Time::ZERO) {
             if let Effect::Emit(event) = effect {
                 routes.extend(event.route());
-            } else if let Effect::Send { to, message: Message { body: Body::Pong(_), .. } } = effect {
+            } else if let Effect::Send { to, message: Message { body: Body::Ack(_), .. } } = effect {
                 pongs.push(routes[&to].clone());
             }
         }
@@ -148,7 +150,7 @@ pub(crate) fn the_route_of_a_member_survives_a_message_from_its_old_address() {
 }
 
 /// Ids, addresses and checksums are as long as possible. The receiver is suspect, so messages also carry that
-/// claim if it fits.
+/// update if it fits.
 #[test]
 pub(crate) fn the_longest_messages_fit_into_a_quic_datagram() {
     let id = u64::MAX - 100;
@@ -160,16 +162,15 @@ pub(crate) fn the_longest_messages_fit_into_a_quic_datagram() {
         node.submit(Time::ZERO, Command::Set { key: "key".into(), value: Some(vec![0; bytes].into()) });
         node.machine().published(NodeId(id)).count() == 1
     }));
-    let member = |nth| claim(id - nth, 1 << 59, &address);
-    let mut claims: Vec<_> = (2..400).map(member).collect();
-    claims.push(Claim { status: Status::Suspect, by: NodeId(id - 2), ..member(1) });
-    receive(&mut node, member(1), Body::Compared { more: true }, claims);
-    for body in [Body::Ping(u64::MAX), Body::Compare(vec![0; 64]), Body::Want { node: NodeId(id), after: 0 }]
-    {
+    let member = |nth| update(id - nth, 1 << 59, &address);
+    let mut updates: Vec<_> = (2..400).map(member).collect();
+    updates.push(Update { status: Status::Suspect, by: NodeId(id - 2), ..member(1) });
+    receive(&mut node, member(1), Body::Synced { more: true }, updates);
+    for body in [Body::Ping(u64::MAX), Body::Sync(vec![0; 64]), Body::Want { node: NodeId(id), after: 0 }] {
         receive(&mut node, member(1), body, Vec::new());
     }
     let sent = sent_at(&mut node, 0);
-    assert!(sent.iter().any(|message| matches!(message.body, Body::Compare(_))));
+    assert!(sent.iter().any(|message| matches!(message.body, Body::Sync(_))));
     let is_full_page = |body: &Body| matches!(body, Body::Keys { entries, .. } if entries.len() == 1);
     assert!(sent.iter().any(|message| is_full_page(&message.body)));
     let largest = sent.iter().map(Message::bytes_bound).max();
@@ -203,10 +204,10 @@ pub(crate) fn a_comparison_continues_only_while_it_finds_members() {
         let mut node = node_among(lan(), others);
         sent_at(&mut node, 0);
         for round in 0..RESPONSES {
-            let found = claim(found_in(round), round, "address");
-            receive_at(&mut node, 0, Body::Compared { more: true }, vec![found]);
+            let found = update(found_in(round), round, "address");
+            receive_at(&mut node, 0, Body::Synced { more: true }, vec![found]);
         }
-        sent_at(&mut node, 0).iter().filter(|message| matches!(message.body, Body::Compare(_))).count() as u64
+        sent_at(&mut node, 0).iter().filter(|message| matches!(message.body, Body::Sync(_))).count() as u64
     };
 
     assert_eq!(requests(1, |round| 3 + round), RESPONSES, "each response has a new member");
@@ -308,15 +309,15 @@ fn comparisons_under_steady_writes(node: &mut Stepper<Gossip>) -> Vec<u64> {
     let mut seconds = Vec::new();
     for tick in 1..600 {
         let now = at(100 * tick);
-        let writer = claim(2, tick, "address");
-        let message = |body| Message { sender: writer.clone(), sum: 0, body, claims: vec![writer.clone()] };
+        let writer = update(2, tick, "address");
+        let message = |body| Message { sender: writer.clone(), sum: 0, body, updates: vec![writer.clone()] };
         node.receive(now, writer.node, message(Body::News));
 
         for sent in sent_at(node, 100 * tick) {
             if let Body::Ping(number) = sent.body {
-                node.receive(now, writer.node, message(Body::Pong(number)));
-            } else if matches!(sent.body, Body::Compare(_)) {
-                node.receive(now, writer.node, message(Body::Compared { more: false }));
+                node.receive(now, writer.node, message(Body::Ack(number)));
+            } else if matches!(sent.body, Body::Sync(_)) {
+                node.receive(now, writer.node, message(Body::Synced { more: false }));
                 seconds.push(tick / 10);
             }
         }
@@ -346,7 +347,7 @@ fn slow_link(others: u64, millis: u64, lost_number: Option<u64>) -> Vec<Delegati
     let mut link = Vec::new();
     for (nth, now) in (0..millis).step_by(100).enumerate() {
         link.extend(delegations_at(&mut node, now));
-        if Some(link[nth].errand.number) != lost_number {
+        if Some(link[nth].broadcast_id.number) != lost_number {
             acknowledge(&mut node, now, link[nth]);
         }
     }
@@ -357,7 +358,7 @@ fn slow_link(others: u64, millis: u64, lost_number: Option<u64>) -> Vec<Delegati
 #[test]
 pub(crate) fn only_the_lost_broadcast_is_resent_on_a_slow_link() {
     let link = slow_link(1, 3_000, Some(2));
-    let resent: Vec<_> = link[30..].iter().map(|copy| copy.errand.number).collect();
+    let resent: Vec<_> = link[30..].iter().map(|copy| copy.broadcast_id.number).collect();
     assert_eq!(resent, [2, 2]);
 }
 
@@ -391,23 +392,23 @@ fn a_crashed_member_is_a_suspect_until_it_is_declared_dead() {
 #[test]
 fn a_member_that_refutes_a_suspicion_is_no_suspect() {
     let mut node = node_among(lan(), 3);
-    let suspicion = Claim { status: Status::Suspect, by: NodeId(2), ..claim(3, 0, "address") };
+    let suspicion = Update { status: Status::Suspect, by: NodeId(2), ..update(3, 0, "address") };
     receive_at(&mut node, 0, Body::News, vec![suspicion]);
     assert!(node.machine().suspects().map(|member| member.id).eq([NodeId(3)]));
 
-    receive(&mut node, claim(3, 1, "address"), Body::News, Vec::new());
+    receive(&mut node, update(3, 1, "address"), Body::News, Vec::new());
     assert_eq!(node.machine().suspects().next(), None);
 }
 
 #[test]
 pub(crate) fn a_replaced_process_reports_and_sends_nothing_more() {
     let mut node = lone_node(1);
-    receive_at(&mut node, 0, Body::News, vec![claim(1, 1, "elsewhere")]);
+    receive_at(&mut node, 0, Body::News, vec![update(1, 1, "elsewhere")]);
     sent_at(&mut node, 0);
 
     // The node has overtaken another process with its id, which now responds.
-    let claims = vec![claim(1, 1 << 30, "elsewhere"), claim(3, 0, "address")];
-    receive_at(&mut node, 0, Body::Ping(1), claims);
+    let updates = vec![update(1, 1 << 30, "elsewhere"), update(3, 0, "address")];
+    receive_at(&mut node, 0, Body::Ping(1), updates);
     let effects: Vec<_> = core::iter::from_fn(|| node.poll(Time::ZERO)).collect();
     assert_eq!(effects, [Effect::Emit(Event::Replaced { by: "elsewhere".into() })]);
 }

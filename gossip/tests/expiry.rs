@@ -5,8 +5,9 @@ use core::time::Duration;
 use std::collections::BTreeSet;
 
 use quorate_gossip::{
-    Body, Builder, Bytes, Claim, Command, Effect, Event, Gossip, Input, InputOf, Machine, Message, NodeId,
-    Outbox, Refusal, Seed, Status, Tag, Time,
+    Builder, Bytes, Command, Effect, Event, Gossip, Input, InputOf, Machine, Message, NodeId, Outbox,
+    Refusal, Seed, Tag, Time,
+    message::{Body, Status, Update},
 };
 use quorate_machine::Rng;
 use quorate_sim::depth;
@@ -100,7 +101,7 @@ impl Peer {
         self.set(&[&key], None);
     }
 
-    /// A message with this node's current claim about itself.
+    /// A message with this node's current update about itself.
     pub(crate) fn ping(&mut self) -> Message {
         self.step(Input::Submit { tag: Tag(0), command: Command::Join(vec!["0".into()]) }).remove(0)
     }
@@ -124,10 +125,10 @@ impl Peer {
         }
     }
 
-    /// Receives a third member's claim that the publisher is gone. A verdict would take effect only later.
-    pub(crate) fn lose(&mut self, publisher: Claim, third: &mut Self) {
-        self.receive(Message { claims: vec![Claim { status: Status::Left, ..publisher }], ..third.ping() });
-        assert!(self.gossip.members().all(|member| member.id != PUBLISHER));
+    /// Receives a third member's update that the publisher is gone. A verdict would take effect only later.
+    pub(crate) fn lose(&mut self, publisher: Update, third: &mut Self) {
+        self.receive(Message { updates: vec![Update { status: Status::Left, ..publisher }], ..third.ping() });
+        assert!(self.gossip.peers().all(|member| member.id != PUBLISHER));
     }
 
     pub(crate) fn keys(&self) -> Vec<String> {
@@ -295,7 +296,7 @@ pub(crate) fn a_returning_publisher_is_not_shown_with_deleted_keys() {
     assert_eq!(member.keys(), ["a", "b", "c"]);
 }
 
-/// Even the claims about the publisher's death and return are older than the deletion that the member has
+/// Even the updates about the publisher's death and return are older than the deletion that the member has
 /// seen.
 #[test]
 pub(crate) fn a_member_never_goes_back_to_an_older_state() {
@@ -310,7 +311,7 @@ pub(crate) fn a_member_never_goes_back_to_an_older_state() {
     third.fetch_all(&mut publisher);
     member.receive(before.clone());
     let page = third.page_for(&member).expect("a page");
-    member.receive(Message { claims: Vec::new(), ..page });
+    member.receive(Message { updates: Vec::new(), ..page });
     assert_eq!(member.take_changes(), ["+url", "-job"]);
 
     member.lose(before.sender, &mut third);
@@ -409,23 +410,6 @@ pub(crate) fn the_largest_value_fits_into_a_message_with_the_watermark() {
         assert!(page.bytes_bound() <= 1_350, "{} bytes", page.bytes_bound());
         member.receive(page);
     }
-}
-
-/// A node before 0.1.1 ignores a page whose `after` is above the version that it has, and each entry up to
-/// that version.
-#[test]
-pub(crate) fn an_old_node_cannot_mistake_a_resync_for_a_complete_page() {
-    let [mut publisher, mut member, _] = group_with_three_pages();
-    publisher.set(&["job"], None);
-    publisher.expire();
-    member.receive(publisher.ping());
-    let bodies =
-        [member.want.clone(), publisher.page_for(&member)].map(|sent| sent.map(|message| message.body));
-    let [Some(Body::Want { after: has, .. }), Some(Body::Keys { after, entries, .. })] = bodies else {
-        unreachable!("{bodies:?}")
-    };
-    assert!(after > has);
-    assert_eq!((entries[0].at, entries[0].key.len(), &entries[0].value), (after, 0, &None));
 }
 
 /// The second expiry has moved `last` beyond the goal of the first resync.
@@ -594,7 +578,7 @@ fn a_duplicate_page_and_a_request_for_no_change_get_no_response() {
 }
 
 #[test]
-fn a_member_sends_the_claim_of_the_publisher_in_a_page_only_with_a_watermark() {
+fn a_member_sends_the_update_of_the_publisher_in_a_page_only_with_a_watermark() {
     for has_watermark in [false, true] {
         let [mut publisher, mut member, mut third] = Peer::group(1_000);
         if has_watermark {
@@ -610,7 +594,7 @@ fn a_member_sends_the_claim_of_the_publisher_in_a_page_only_with_a_watermark() {
 
         let sent = member.receive(Message { body: Body::Want { node: PUBLISHER, after }, ..third.ping() });
         assert!(matches!(sent[0].body, Body::Keys { .. }), "{sent:?}");
-        assert_eq!(sent[0].claims.len(), usize::from(has_watermark), "with a watermark: {has_watermark}");
+        assert_eq!(sent[0].updates.len(), usize::from(has_watermark), "with a watermark: {has_watermark}");
     }
 }
 

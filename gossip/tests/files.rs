@@ -3,6 +3,7 @@
 use core::time::Duration;
 
 use quorate_gossip::{Builder, Config, NodeId};
+use serde_json::json;
 
 #[test]
 fn missing_fields_come_from_the_preset() {
@@ -13,6 +14,46 @@ fn missing_fields_come_from_the_preset() {
     assert_eq!(read("preset = 'wan'\nfanout = 5\nmembers_max = 9"), adjusted);
     let config = Config { members_max: 9, ..Config::new(NodeId(3), "a:1") };
     assert_eq!(toml::from_str("id = 3\naddress = 'a:1'\nmembers_max = 9"), Ok(config));
+}
+
+#[test]
+fn a_config_has_every_setting() {
+    let file = "id = 3\naddress = 'a:1'\npreset = 'wan'\nfanout = 6\ntombstone_ttl = '60s'";
+    let builder = Builder::wan(NodeId(3), "a:1").fanout(6).tombstone_ttl(Duration::from_secs(60));
+    assert_eq!(toml::from_str(file), Ok(Config::from(builder)));
+}
+
+#[test]
+fn an_omitted_probe_timeout_fits_the_probe_interval() {
+    for (more, millis) in [
+        ("probe_every = '200ms'", 100),
+        ("probe_every = '9s'", 300),
+        ("preset = 'wan'\nprobe_every = '1s'", 500),
+    ] {
+        let config: Config = toml::from_str(&format!("id = 3\naddress = 'a:1'\n{more}")).unwrap();
+        assert_eq!(config.probe_timeout, Duration::from_millis(millis), "{more}");
+        assert_eq!(config.validate(), Ok(()));
+    }
+}
+
+#[test]
+fn an_empty_value_is_an_error() {
+    let config = Config { tombstone_ttl: Some(Duration::from_secs(1)), ..Config::new(NodeId(3), "a:1") };
+    let whole = json!(config);
+    for field in whole.as_object().unwrap().keys() {
+        for empty in [json!(null), json!("")] {
+            let mut file = whole.clone();
+            file[field] = empty;
+            assert!(serde_json::from_value::<Config>(file.clone()).is_err(), "{file}");
+        }
+    }
+}
+
+#[test]
+fn settings_without_a_tombstone_ttl_survive_a_round_trip() {
+    let config = Config::new(NodeId(3), "a:1");
+    assert_eq!(serde_json::from_value::<Config>(json!(config)).unwrap(), config);
+    assert_eq!(postcard::from_bytes(&postcard::to_vec(&config).unwrap()), Ok(config));
 }
 
 #[test]

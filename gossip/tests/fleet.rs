@@ -5,7 +5,7 @@ use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
-use quorate_gossip::{Body, Command, Config, Event, Gossip, Message, Refusal};
+use quorate_gossip::{Command, Config, Event, Gossip, Message, Refusal, message::Body};
 use quorate_machine::{Chance, Durable, NodeId, Rng, Seed, Tag, Time};
 use quorate_sim::{Around, Crowd};
 use quorate_subjects::gossip::Driven;
@@ -25,7 +25,7 @@ pub(crate) struct Network {
     pub(crate) replaced: Vec<usize>,
     /// The requester and target of each indirect probe.
     pub(crate) relays: BTreeSet<(usize, NodeId)>,
-    /// How many messages went to an address without a listener, and how many claims they carried.
+    /// How many messages went to an address without a listener, and how many updates they carried.
     pub(crate) undelivered: (usize, usize),
     /// Each `Event::Up` and `Event::Gone`, with its time and process.
     pub(crate) changes: Vec<(Time, usize, Event)>,
@@ -36,11 +36,11 @@ pub(crate) struct Network {
 
 impl Around<Driven> for Network {
     fn on_send(&mut self, _: Time, from: usize, to: NodeId, message: &Message) -> Option<(usize, Duration)> {
-        if let Body::Relay { target, .. } = message.body {
+        if let Body::PingReq { target, .. } = message.body {
             self.relays.insert((from, target));
         }
         let Some(&to) = self.listeners.get(&to.0) else {
-            self.undelivered = (self.undelivered.0 + 1, self.undelivered.1 + message.claims.len());
+            self.undelivered = (self.undelivered.0 + 1, self.undelivered.1 + message.updates.len());
             return None;
         };
         (self.cut_off.contains(&from) == self.cut_off.contains(&to)).then_some((to, self.delay))
@@ -209,7 +209,7 @@ impl Fleet {
             let it = self.gossip(*other);
             let is_it =
                 |known: quorate_gossip::Member| (known.id, known.life) == (id, it.summary().version.life);
-            gossip.members().any(is_it) && gossip.published(id).eq(it.published(id))
+            gossip.peers().any(is_it) && gossip.published(id).eq(it.published(id))
         };
         gossip.summary().is_member
             && gossip.summary().live == self.members.len() - 1

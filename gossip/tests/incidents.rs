@@ -7,22 +7,22 @@ pub(crate) mod comparisons;
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_gossip::{
-    Body, Builder, Claim, Command, Effect, Errand, Event, Gossip, Lab, Message, NodeId, Status, Stepper,
-    Time, Why,
+    Builder, Command, Effect, Event, Gossip, Lab, Message, NodeId, Stepper, Time, Why,
+    message::{Body, BroadcastId, Status, Update},
 };
 use quorate_sim::harness::digest;
 
 use super::driver::{
-    SECOND, agree_at, at, broadcast, claim, lan, lone_node, member_among, node_among, receive, receive_at,
-    receive_from, sent_at, sent_to, settled_lab, up,
+    SECOND, agree_at, at, broadcast, lan, lone_node, member_among, node_among, receive, receive_at,
+    receive_from, sent_at, sent_to, settled_lab, up, update,
 };
 
-fn with_status(id: u64, status: Status) -> Claim {
-    Claim { status, by: NodeId(9), ..up(id) }
+fn with_status(id: u64, status: Status) -> Update {
+    Update { status, by: NodeId(9), ..up(id) }
 }
 
 fn lists(node: &Stepper<Gossip>, id: u64) -> bool {
-    node.machine().members().any(|member| member.id == NodeId(id))
+    node.machine().peers().any(|member| member.id == NodeId(id))
 }
 
 /// Runs a node whose pings are answered by all members except node 3. Returns the time of its first `Gone`.
@@ -35,14 +35,14 @@ fn first_departure(node: &mut Stepper<Gossip>, millis: core::ops::Range<u64>) ->
 
             let Effect::Send { to, message } = effect else { continue };
             let body = if let Body::Ping(number) = message.body {
-                Body::Pong(number)
-            } else if let Body::Relay { number, .. } = message.body {
-                Body::Silent(number)
+                Body::Ack(number)
+            } else if let Body::PingReq { number, .. } = message.body {
+                Body::Nack(number)
             } else {
                 continue;
             };
             if to != NodeId(3) {
-                node.receive(at(now), to, Message { sender: up(to.0), sum: 0, body, claims: Vec::new() });
+                node.receive(at(now), to, Message { sender: up(to.0), sum: 0, body, updates: Vec::new() });
             }
         }
     }
@@ -58,7 +58,7 @@ pub(crate) fn a_member_has_time_to_refute_the_verdict_of_another_one() {
     assert_eq!(first_departure(&mut node, 0..60_000), Some((2_600, gone)));
 
     let mut gossip = sent_at(&mut node, 2_800).into_iter().filter(|message| message.body == Body::News);
-    assert!(gossip.any(|message| message.claims == [with_status(3, Status::Down)]), "it passes that on");
+    assert!(gossip.any(|message| message.updates == [with_status(3, Status::Down)]), "it passes that on");
 }
 
 /// The suspicion is not confirmed, so this node would wait six times as long for a verdict of its own.
@@ -76,7 +76,7 @@ pub(crate) fn a_verdict_is_accepted_immediately_if_the_suspect_has_ignored_a_pin
 #[test]
 pub(crate) fn a_verdict_in_the_table_of_another_member_is_an_ordinary_suspicion() {
     let mut node = member_among(8);
-    receive_at(&mut node, 0, Body::Compared { more: false }, vec![with_status(3, Status::Down)]);
+    receive_at(&mut node, 0, Body::Synced { more: false }, vec![with_status(3, Status::Down)]);
 
     assert_eq!(node.machine().summary().suspects, 1);
     assert_eq!(first_departure(&mut node, 0..4_000), None);
@@ -99,10 +99,9 @@ pub(crate) fn the_target_of_a_failed_probe_is_the_first_to_learn_of_the_suspicio
 
     let mut effects = core::iter::from_fn(|| node.poll(at(1_000)));
     let Some(Effect::Send { to, message }) = effects.next() else { unreachable!("it sends a message") };
-    assert!(message.claims.iter().any(|claim| claim.node == to && claim.status == Status::Suspect));
+    assert!(message.updates.iter().any(|update| update.node == to && update.status == Status::Suspect));
 }
 
-/// Members before 0.1.5 would accept them without a ping of their own.
 #[test]
 pub(crate) fn an_isolated_node_gossips_none_of_its_verdicts() {
     // Without indirect probes, its local health stays good.
@@ -111,16 +110,16 @@ pub(crate) fn an_isolated_node_gossips_none_of_its_verdicts() {
         agree_at(&mut node, 0);
         for now in (0..120_000).step_by(100) {
             let gossip = sent_at(&mut node, now).into_iter().filter(|message| message.body == Body::News);
-            assert!(gossip.flat_map(|message| message.claims).all(|claim| claim.status != Status::Down));
+            assert!(gossip.flat_map(|message| message.updates).all(|update| update.status != Status::Down));
         }
         assert_eq!(node.machine().summary().gone, 8);
     }
 }
 
 #[test]
-pub(crate) fn a_restarted_node_stays_above_late_claims_about_its_predecessor() {
+pub(crate) fn a_restarted_node_stays_above_late_updates_about_its_predecessor() {
     let mut node = member_among(1);
-    receive_at(&mut node, 0, Body::News, vec![claim(1, 50, "address")]);
+    receive_at(&mut node, 0, Body::News, vec![update(1, 50, "address")]);
     assert!(node.machine().summary().version.number > 1_050);
 }
 
@@ -130,12 +129,12 @@ pub(crate) fn a_process_in_the_table_of_another_member_is_probed_before_it_is_up
     for earlier in [vec![], vec![with_status(20, Status::Down)]] {
         let mut node = member_among(3);
         receive_at(&mut node, 0, Body::News, earlier);
-        receive_at(&mut node, 0, Body::Compared { more: false }, vec![claim(20, 1, "address")]);
+        receive_at(&mut node, 0, Body::Synced { more: false }, vec![update(20, 1, "address")]);
         assert!(!lists(&node, 20));
 
         for message in sent_at(&mut node, 0) {
-            if let Body::Relay { number, target: NodeId(20) } = message.body {
-                receive_at(&mut node, 0, Body::Pong(number), Vec::new());
+            if let Body::PingReq { number, target: NodeId(20) } = message.body {
+                receive_at(&mut node, 0, Body::Ack(number), Vec::new());
             }
         }
         assert!(lists(&node, 20));
@@ -151,9 +150,9 @@ pub(crate) fn a_suspicion_of_an_unknown_process_is_ignored() {
 
 /// The nodes that the node reports as up to others when it is asked for its table at this time.
 fn vouches_for(node: &mut Stepper<Gossip>, millis: u64) -> BTreeSet<u64> {
-    receive_at(node, millis, Body::Compare(vec![1; 64]), Vec::new());
-    let claims = sent_at(node, millis).into_iter().flat_map(|message| message.claims);
-    claims.filter(|claim| claim.status == Status::Up).map(|claim| claim.node.0).collect()
+    receive_at(node, millis, Body::Sync(vec![1; 64]), Vec::new());
+    let updates = sent_at(node, millis).into_iter().flat_map(|message| message.updates);
+    updates.filter(|update| update.status == Status::Up).map(|update| update.node.0).collect()
 }
 
 #[test]
@@ -161,10 +160,10 @@ pub(crate) fn a_node_that_was_frozen_passes_on_only_members_of_which_it_has_new_
     let mut node = member_among(4);
     // These messages have waited in its socket.
     agree_at(&mut node, 60_000);
-    receive_at(&mut node, 60_000, Body::News, vec![claim(3, 1, "address"), up(20)]);
+    receive_at(&mut node, 60_000, Body::News, vec![update(3, 1, "address"), up(20)]);
     assert_eq!(vouches_for(&mut node, 60_200), [1].into());
 
-    receive_at(&mut node, 60_400, Body::News, vec![claim(4, 1, "address")]);
+    receive_at(&mut node, 60_400, Body::News, vec![update(4, 1, "address")]);
     assert_eq!(vouches_for(&mut node, 60_400), [1, 2, 4].into());
 
     agree_at(&mut node, 60_400);
@@ -192,7 +191,7 @@ pub(crate) fn one_member_is_sent_every_update() {
     let mut informed: BTreeSet<NodeId> = (2..32).map(NodeId).collect();
     for seed in 0..10 {
         let mut node = lone_node(seed);
-        receive(&mut node, up(2), Body::Compared { more: false }, (2..32).map(up).collect());
+        receive(&mut node, up(2), Body::Synced { more: false }, (2..32).map(up).collect());
         sent_at(&mut node, 0);
         node.submit(Time::ZERO, Command::Set { key: "key".into(), value: Some("value".into()) });
 
@@ -208,20 +207,20 @@ pub(crate) fn messages_about_keys_and_broadcasts_carry_no_updates() {
     let mut node = member_among(3);
     node.submit(Time::ZERO, Command::Set { key: "key".into(), value: Some("value".into()) });
     node.submit(Time::ZERO, Command::Tell("message".into()));
-    receive_at(&mut node, 0, Body::News, vec![Claim { keys: 1, ..claim(3, 1, "address") }]);
+    receive_at(&mut node, 0, Body::News, vec![Update { keys: 1, ..update(3, 1, "address") }]);
     receive_at(&mut node, 0, Body::Want { node: NodeId(1), after: 0 }, Vec::new());
 
     let sent = sent_at(&mut node, 0);
     assert!(sent.iter().any(|message| matches!(message.body, Body::Want { .. })));
     assert!(sent.iter().any(|message| matches!(message.body, Body::Keys { .. })));
-    assert!(sent.iter().all(|message| message.claims.is_empty()), "{sent:?}");
+    assert!(sent.iter().all(|message| message.updates.is_empty()), "{sent:?}");
 }
 
 #[test]
 pub(crate) fn the_publisher_is_asked_for_keys_that_another_member_has_not_sent() {
     for seed in 0..10 {
         let mut node = lone_node(seed);
-        receive(&mut node, up(2), Body::News, vec![Claim { keys: 1, ..claim(3, 1, "address") }]);
+        receive(&mut node, up(2), Body::News, vec![Update { keys: 1, ..update(3, 1, "address") }]);
         sent_at(&mut node, 0);
 
         let mut asked = sent_to(&mut node, 300);
@@ -248,14 +247,14 @@ pub(crate) fn the_survivors_of_a_mass_failure_detect_it_within_a_minute() {
 
 /// Node 4 is suspected, and refutes that.
 fn receive_refutation(node: &mut Stepper<Gossip>, millis: u64) {
-    receive_at(node, millis, Body::News, vec![with_status(4, Status::Suspect), claim(4, 1, "address")]);
+    receive_at(node, millis, Body::News, vec![with_status(4, Status::Suspect), update(4, 1, "address")]);
 }
 
 /// How often the node sends a suspicion of this member in the 900 ms from `start`.
 fn count_suspicions(node: &mut Stepper<Gossip>, id: u64, start: u64) -> usize {
     let sent = (start..start + 900).step_by(100).flat_map(|now| sent_at(node, now));
-    let claims = sent.flat_map(|message| message.claims);
-    claims.filter(|claim| claim.node == NodeId(id) && claim.status == Status::Suspect).count()
+    let updates = sent.flat_map(|message| message.updates);
+    updates.filter(|update| update.node == NodeId(id) && update.status == Status::Suspect).count()
 }
 
 /// If links are broken, most copies are lost or stay on their side.
@@ -280,7 +279,7 @@ pub(crate) fn a_lasting_suspicion_is_gossiped_again_if_another_one_was_refuted()
     for is_refuted in [false, true] {
         let mut node = member_among(8);
         // The suspicion is this node's own, so its probes add no confirmation.
-        let suspicion = Claim { by: NodeId(1), ..with_status(3, Status::Suspect) };
+        let suspicion = Update { by: NodeId(1), ..with_status(3, Status::Suspect) };
         receive_at(&mut node, 0, Body::News, vec![suspicion]);
         assert_eq!(first_departure(&mut node, 0..4_000), None);
         if is_refuted {
@@ -291,7 +290,7 @@ pub(crate) fn a_lasting_suspicion_is_gossiped_again_if_another_one_was_refuted()
         let mut is_gossiped = false;
         for now in [4_000, 4_200] {
             for (to, message) in sent_to(&mut node, now) {
-                is_gossiped |= to != 3 && message.claims.iter().any(|claim| claim.node == NodeId(3));
+                is_gossiped |= to != 3 && message.updates.iter().any(|update| update.node == NodeId(3));
             }
         }
         assert_eq!(is_gossiped, is_refuted);
@@ -309,12 +308,12 @@ pub(crate) fn failed_probes_are_no_mass_failure_if_a_suspect_refutes() {
             }
 
             let sent = sent_at(&mut node, now);
-            let request = sent.iter().find(|message| matches!(message.body, Body::Relay { .. }));
-            if let Some(&Message { body: Body::Relay { number, .. }, .. }) = request {
-                receive_at(&mut node, now, Body::Silent(number), Vec::new());
+            let request = sent.iter().find(|message| matches!(message.body, Body::PingReq { .. }));
+            if let Some(&Message { body: Body::PingReq { number, .. }, .. }) = request {
+                receive_at(&mut node, now, Body::Nack(number), Vec::new());
             }
         }
-        assert_eq!(node.machine().summary().trouble, local_health);
+        assert_eq!(node.machine().summary().health_score, local_health);
     }
 }
 
@@ -339,7 +338,7 @@ fn a_leave_completes_when_three_members_have_acknowledged_it() {
     for (id, ping) in pings {
         assert!(node.machine().summary().is_member);
         let Body::Ping(number) = ping.body else { panic!("{ping:?}") };
-        receive_from(&mut node, 0, id, Body::Pong(number));
+        receive_from(&mut node, 0, id, Body::Ack(number));
     }
     assert!(!node.machine().summary().is_member);
 }
@@ -356,7 +355,7 @@ fn a_node_whose_probes_keep_failing_asks_its_latest_senders_and_a_random_member(
     }
 
     let mut sent = sent_to(&mut node, 8_000);
-    sent.retain(|(_, message)| matches!(message.body, Body::Relay { .. }));
+    sent.retain(|(_, message)| matches!(message.body, Body::PingReq { .. }));
     let asked: Vec<_> = sent.iter().map(|(to, _)| *to).collect();
     assert_eq!(asked.len(), 3);
     assert_eq!(asked[..2], [latest, earlier]);
@@ -379,7 +378,7 @@ fn of_two_processes_that_join_each_other_the_one_with_the_higher_process_id_stay
         let mut rival = up(1);
         rival.version.life = life;
         receive(&mut node, rival.clone(), Body::Ping(1), Vec::new());
-        receive(&mut node, rival, Body::Pong(1), Vec::new());
+        receive(&mut node, rival, Body::Ack(1), Vec::new());
         assert_eq!(node.machine().summary().is_member, stays, "the rival has the process id {life}");
     }
 }
@@ -406,7 +405,7 @@ fn only_a_publisher_sends_its_initial_version_and_only_to_a_lost_address() {
 #[test]
 fn a_lone_node_pings_each_lost_address_but_only_some_in_one_round() {
     const LOST: usize = 7;
-    let dead = |id| Claim { status: Status::Down, ..claim(id, 0, &format!("lost {id}")) };
+    let dead = |id| Update { status: Status::Down, ..update(id, 0, &format!("lost {id}")) };
 
     let mut routes = BTreeMap::new();
     let mut pings_per_round = BTreeSet::new();
@@ -414,7 +413,7 @@ fn a_lone_node_pings_each_lost_address_but_only_some_in_one_round() {
         let mut node = lone_node(seed);
         node.submit(Time::ZERO, Command::Join((0..32).map(|nth| format!("seed {nth}").into()).collect()));
         let table = (10..).take(LOST).map(dead).collect();
-        receive(&mut node, with_status(2, Status::Left), Body::Compared { more: false }, table);
+        receive(&mut node, with_status(2, Status::Left), Body::Synced { more: false }, table);
 
         let mut pings = 0;
         while let Some(effect) = node.poll(Time::ZERO) {
@@ -436,11 +435,11 @@ fn a_lone_node_pings_each_lost_address_but_only_some_in_one_round() {
 fn an_update_is_piggybacked_for_a_round_of_gossip_and_more_often_in_a_large_group() {
     const PINGS: usize = 30;
     let pongs_with_update = |mut node| {
-        receive_at(&mut node, 0, Body::News, vec![claim(3, 1, "address")]);
+        receive_at(&mut node, 0, Body::News, vec![update(3, 1, "address")]);
         for number in (0..).take(PINGS) {
             receive_at(&mut node, 0, Body::Ping(number), Vec::new());
         }
-        sent_at(&mut node, 0).iter().filter(|message| !message.claims.is_empty()).count()
+        sent_at(&mut node, 0).iter().filter(|message| !message.updates.is_empty()).count()
     };
 
     let fanout = 12;
@@ -456,35 +455,35 @@ fn an_update_is_piggybacked_for_a_round_of_gossip_and_more_often_in_a_large_grou
 fn a_round_of_gossip_has_all_updates_but_only_the_suspicions_of_a_fetched_table() {
     let mut node = node_among(lan(), 30);
     sent_at(&mut node, 0);
-    let fetched = vec![with_status(3, Status::Suspect), claim(20, 1, "address")];
-    receive_at(&mut node, 0, Body::Compared { more: false }, fetched);
-    receive_at(&mut node, 0, Body::News, (4..=8).map(|id| claim(id, 1, "address")).collect());
+    let fetched = vec![with_status(3, Status::Suspect), update(20, 1, "address")];
+    receive_at(&mut node, 0, Body::Synced { more: false }, fetched);
+    receive_at(&mut node, 0, Body::News, (4..=8).map(|id| update(id, 1, "address")).collect());
 
     let gossip = sent_at(&mut node, 200).remove(0);
-    let subjects: Vec<_> = gossip.claims.iter().map(|claim| claim.node.0).collect();
+    let subjects: Vec<_> = gossip.updates.iter().map(|update| update.node.0).collect();
     assert_eq!(subjects, [2, 3, 4, 5, 6, 7, 8], "the sender, the suspect and the gossiped updates");
 }
 
 /// The whole ring, for a broadcast of this origin.
-const fn ring(origin: u64, number: u64) -> Errand {
-    Errand { origin: NodeId(origin), life: 1, number, first: 0, last: u64::MAX }
+const fn ring(origin: u64, number: u64) -> BroadcastId {
+    BroadcastId { origin: NodeId(origin), life: 1, number, first: 0, last: u64::MAX }
 }
 
 #[test]
 fn the_digest_changes_with_the_state_but_not_with_a_stray_acknowledgement() {
-    let after = |body, claim| {
+    let after = |body, update| {
         let mut node = member_among(3);
         broadcast(&mut node, 0);
-        receive_at(&mut node, 0, body, vec![claim]);
+        receive_at(&mut node, 0, body, vec![update]);
         digest(node.machine())
     };
-    let with_version = |number| after(Body::News, claim(3, number, "address"));
-    let suspected_by = |id| after(Body::News, Claim { by: NodeId(id), ..with_status(3, Status::Suspect) });
+    let with_version = |number| after(Body::News, update(3, number, "address"));
+    let suspected_by = |id| after(Body::News, Update { by: NodeId(id), ..with_status(3, Status::Suspect) });
     let unchanged = with_version(0);
 
     assert_ne!(with_version(1), with_version(2), "another version");
     assert_ne!(suspected_by(2), suspected_by(4), "another accuser");
-    assert_ne!(after(Body::Compared { more: false }, up(3)), unchanged, "a response to a comparison");
+    assert_ne!(after(Body::Synced { more: false }, up(3)), unchanged, "a response to a comparison");
     assert_eq!(after(Body::Told(ring(2, 1)), up(3)), unchanged, "an acknowledgement for another origin");
     assert_eq!(after(Body::Told(ring(1, 2)), up(3)), unchanged, "one for a broadcast that has not begun");
 }
@@ -497,15 +496,17 @@ fn a_forgotten_node_leaves_nothing_behind() {
         // The table has one free row.
         let mut node = node_among(lan().configure(|config| config.members_max = 5), 3);
         agree_at(&mut node, 0);
-        let errand = broadcast(&mut node, 0)[0].errand;
+        let broadcast_id = broadcast(&mut node, 0)[0].broadcast_id;
 
         // The visitor is in another member's table, but fails its probe.
-        receive_at(&mut node, 0, Body::Compared { more: false }, vec![up(visitor)]);
-        let Body::Relay { number, .. } = sent_at(&mut node, 0)[0].body else { panic!("it probes that node") };
-        receive_at(&mut node, 0, Body::Silent(number), Vec::new());
+        receive_at(&mut node, 0, Body::Synced { more: false }, vec![up(visitor)]);
+        let Body::PingReq { number, .. } = sent_at(&mut node, 0)[0].body else {
+            panic!("it probes that node")
+        };
+        receive_at(&mut node, 0, Body::Nack(number), Vec::new());
 
         // It joins while this node is frozen, acknowledges the broadcast, leaves, and loses its row to node 5.
-        receive_from(&mut node, AFTER_FREEZE, visitor, Body::Told(errand));
+        receive_from(&mut node, AFTER_FREEZE, visitor, Body::Told(broadcast_id));
         receive_at(&mut node, AFTER_FREEZE, Body::News, vec![with_status(visitor, Status::Left), up(5)]);
 
         // The other members replace it as the latest senders.
@@ -526,17 +527,17 @@ fn a_node_whose_join_was_retried_passes_on_its_first_members() {
         sent_at(&mut node, now);
     }
 
-    receive_at(&mut node, 3_000, Body::Compared { more: false }, vec![up(3)]);
+    receive_at(&mut node, 3_000, Body::Synced { more: false }, vec![up(3)]);
     assert_eq!(vouches_for(&mut node, 3_000), [1, 2, 3].into());
 }
 
 /// Only the list of recent members records whether a member was fetched. The node never broadcasts.
 #[test]
 fn a_node_forgets_how_it_has_learned_of_a_member() {
-    let [gossiped, fetched] = [vec![up(4)], vec![]].map(|claims| {
+    let [gossiped, fetched] = [vec![up(4)], vec![]].map(|updates| {
         let mut node = lone_node(1);
-        receive_at(&mut node, 0, Body::News, claims);
-        receive_at(&mut node, 0, Body::Compared { more: false }, vec![up(4), up(5)]);
+        receive_at(&mut node, 0, Body::News, updates);
+        receive_at(&mut node, 0, Body::Synced { more: false }, vec![up(4), up(5)]);
         assert_eq!(first_departure(&mut node, 0..5_000), None);
         digest(node.machine())
     });

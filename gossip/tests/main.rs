@@ -8,6 +8,7 @@ mod churn;
 mod deployments;
 mod driver;
 mod embedding;
+mod encoding;
 mod expiry;
 mod files;
 mod fleet;

@@ -1,6 +1,9 @@
 //! A member that reaches its memory limit for a publisher's keys catches up, at a bounded cost.
 
-use quorate_gossip::{Body, Builder, Command, Entry, Event, Gossip, Lab, Message, NodeId};
+use quorate_gossip::{
+    Builder, Command, Event, Gossip, Lab, Message, NodeId,
+    message::{Body, Entry},
+};
 
 use super::{
     driver::{count_messages, lab, ms, start},
@@ -172,7 +175,7 @@ pub(crate) fn a_deletion_that_a_search_has_found_outlasts_the_absence_of_the_pub
     assert_eq!(member.keys(), ["b", "c", "d"]);
 }
 
-/// If such a page were truncated, it would claim to cover the changes that the search has skipped.
+/// If such a page were truncated, it would update to cover the changes that the search has skipped.
 #[test]
 pub(crate) fn a_member_does_not_pass_on_what_a_search_has_found() {
     let [_, mut member, mut third] = group_after_a_search();

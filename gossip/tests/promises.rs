@@ -142,7 +142,7 @@ impl Schedule {
         self.deploy();
         self.fleet.crowd.run_for(end.since(self.fleet.crowd.now()));
         self.fleet.crowd.around.cut_off.clear();
-        if self.fleet.gossip(absent).members().any(|member| self.left_at.contains_key(&member.id)) {
+        if self.fleet.gossip(absent).peers().any(|member| self.left_at.contains_key(&member.id)) {
             self.marks.insert(Mark::ReturnedWithDepartedMembers);
         }
 

@@ -17,15 +17,15 @@ struct Network {
     loses: Box<dyn Fn(usize, usize) -> bool>,
     events: Vec<(usize, Event)>,
     broadcasts: usize,
-    claims: usize,
+    updates: usize,
     /// The size of the largest message.
     largest: usize,
 }
 
 impl Around<Driven> for Network {
     fn on_send(&mut self, _: Time, from: usize, to: NodeId, message: &Message) -> Option<(usize, Duration)> {
-        self.broadcasts += usize::from(matches!(message.body, quorate_gossip::Body::Tell { .. }));
-        self.claims += message.claims.len();
+        self.broadcasts += usize::from(matches!(message.body, quorate_gossip::message::Body::Tell { .. }));
+        self.updates += message.updates.len();
         self.largest = self.largest.max(message.bytes_bound());
         usize::try_from(to.0).ok().filter(|to| !(self.loses)(from, *to)).map(|to| (to, Duration::ZERO))
     }
@@ -52,7 +52,7 @@ impl Lab {
     /// All nodes get `shared_seed`, if there is one.
     fn seeded(nodes: usize, shared_seed: Option<u64>, adjust: impl Fn(&mut Config)) -> Self {
         let loses = Box::new(|_, _| false);
-        let network = Network { loses, events: Vec::new(), broadcasts: 0, claims: 0, largest: 0 };
+        let network = Network { loses, events: Vec::new(), broadcasts: 0, updates: 0, largest: 0 };
         let latency = Duration::from_millis(1)..Duration::from_millis(10);
         let mut lab = Self(Crowd::new(1, latency, Chance::NEVER, network));
         for node in 0..nodes {
@@ -108,7 +108,7 @@ impl Lab {
     }
 
     fn up(&self, process: usize) -> BTreeSet<NodeId> {
-        self.gossip(process).members().map(|member| member.id).collect()
+        self.gossip(process).peers().map(|member| member.id).collect()
     }
 
     /// The departures that a process has reported.
@@ -190,9 +190,9 @@ pub(crate) fn a_short_outage_is_refuted() {
 #[test]
 pub(crate) fn a_quiet_group_only_pings() {
     let mut lab = Lab::of(20);
-    lab.0.around.claims = 0;
+    lab.0.around.updates = 0;
     lab.0.run_for(10 * SECOND);
-    assert_eq!(lab.0.around.claims, 0, "there is no news");
+    assert_eq!(lab.0.around.updates, 0, "there is no news");
 }
 
 /// A suspect may have refuted the suspicion during the pause, and messages sent meanwhile are lost.
@@ -242,7 +242,7 @@ pub(crate) fn a_restarted_node_is_up_at_its_new_address() {
     lab.0.run_for(3 * SECOND);
     for process in [0, 2, 3, 4] {
         assert_eq!(lab.gone(process), [(1, Why::Restarted)]);
-        let mut members = lab.gossip(process).members();
+        let mut members = lab.gossip(process).peers();
         let known = members.find(|member| member.id == NodeId(1)).expect("it is up");
         assert_eq!(known.address, new.to_string());
     }
@@ -261,7 +261,7 @@ pub(crate) fn the_later_of_two_processes_with_one_id_stops() {
         lab.0.run_for(60 * SECOND);
         assert_eq!(lab.0.around.events[before..], [], "the quarrel is over");
         for process in (0..10).filter(|process| *process as u64 != id) {
-            let known = lab.gossip(process).members().find(|member| member.id == NodeId(id));
+            let known = lab.gossip(process).peers().find(|member| member.id == NodeId(id));
             assert_eq!(known.map(|member| member.address), Some(id.to_string().into()));
         }
     }

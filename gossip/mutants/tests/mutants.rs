@@ -15,6 +15,7 @@ mod tests {
     pub(crate) mod deployments;
     pub(crate) mod driver;
     pub(crate) mod embedding;
+    pub(crate) mod encoding;
     pub(crate) mod expiry;
     pub(crate) mod fleet;
     pub(crate) mod hostile;

@@ -9,22 +9,32 @@ use serde::{
     de::{Error, SeqAccess, Visitor, value::SeqAccessDeserializer},
 };
 
-pub(super) fn serialize<S: Serializer>(address: &Bytes, serializer: S) -> Result<S::Ok, S::Error> {
-    if !serializer.is_human_readable() {
-        return address.serialize(serializer);
-    }
-    match core::str::from_utf8(address) {
-        Ok(text) => serializer.serialize_str(text),
-        Err(_) => serializer.collect_seq(address),
+pub(super) struct Address(pub(super) Bytes);
+
+impl Serialize for Address {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        if !serializer.is_human_readable() {
+            return self.0.serialize(serializer);
+        }
+        match core::str::from_utf8(&self.0) {
+            Ok(text) => serializer.serialize_str(text),
+            Err(_) => serializer.collect_seq(&self.0),
+        }
     }
 }
 
-/// `Bytes` would ask the format for bytes, which YAML does not have.
-pub(super) fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Bytes, D::Error> {
-    if deserializer.is_human_readable() {
-        deserializer.deserialize_any(AddressVisitor)
-    } else {
-        Bytes::deserialize(deserializer)
+impl<'de> Deserialize<'de> for Address {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        if !deserializer.is_human_readable() {
+            return Bytes::deserialize(deserializer).map(Self);
+        }
+
+        // `Bytes` would ask the format for bytes, which YAML does not have.
+        let address = deserializer.deserialize_any(AddressVisitor)?;
+        if address.is_empty() {
+            return Err(D::Error::custom("`address` is empty"));
+        }
+        Ok(Self(address))
     }
 }
 

@@ -1,4 +1,4 @@
-//! Admission: which claims make this node report a process as up.
+//! Admission: which updates make this node report a process as up.
 //!
 //! Gossip that a process is up is recent, because each update is sent only a few times. A suspicion, or a row
 //! of another member's table, can be of any age. So this node first asks the source for an indirect probe.
@@ -7,24 +7,24 @@ use alloc::collections::BTreeMap;
 
 use quorate_machine::NodeId;
 
-use super::{Change, Channel, Claim, Membership, Status};
+use super::{Change, Channel, Membership, Status, Update};
 use crate::{context::Context, message::Body};
 
-/// The maximum number of claims that wait for an indirect probe.
+/// The maximum number of updates that wait for an indirect probe.
 const CANDIDATES_MAX: usize = 1_024;
 
-/// The claims that wait for an indirect probe before they are applied.
+/// The updates that wait for an indirect probe before they are applied.
 #[derive(Clone, Debug, Default, Hash)]
 pub(super) struct Candidates {
-    by_request: BTreeMap<u64, Claim>,
+    by_request: BTreeMap<u64, Update>,
 }
 
 impl Candidates {
-    fn insert(&mut self, number: u64, claim: Claim) {
+    fn insert(&mut self, number: u64, update: Update) {
         if self.by_request.len() == CANDIDATES_MAX {
             self.by_request.pop_first();
         }
-        self.by_request.insert(number, claim);
+        self.by_request.insert(number, update);
     }
 
     pub(super) fn on_nack(&mut self, number: u64) {
@@ -33,25 +33,25 @@ impl Candidates {
 }
 
 impl Membership {
-    /// Whether a claim about a process that is not a member suffices to report it as up. A joining node
+    /// Whether an update about a process that is not a member suffices to report it as up. A joining node
     /// accepts the tables that it receives, since it would have to probe the whole group.
-    pub(super) fn is_credible(&self, claim: &Claim, channel: Channel) -> bool {
-        claim.status == Status::Up && (channel != Channel::AntiEntropy || self.is_joining())
+    pub(super) fn is_credible(&self, update: &Update, channel: Channel) -> bool {
+        update.status == Status::Up && (channel != Channel::AntiEntropy || self.is_joining())
     }
 
-    /// Asks `source` to probe a process in its table, and ignores other claims that are not credible. Without
+    /// Asks `source` to probe a process in its table, and ignores other updates that are not credible. Without
     /// a response, the next comparison of tables tries again.
-    pub(super) fn on_doubtful_claim(
+    pub(super) fn on_doubtful_update(
         &mut self,
         cx: &mut Context<'_>,
         source: NodeId,
-        claim: &Claim,
+        update: &Update,
         channel: Channel,
     ) {
         if channel == Channel::AntiEntropy {
             let number = self.outgoing.next_number();
-            self.send_without_updates(cx, source, Body::Relay { number, target: claim.node });
-            self.candidates.insert(number, claim.clone());
+            self.send_without_gossip(cx, source, Body::PingReq { number, target: update.node });
+            self.candidates.insert(number, update.clone());
         }
     }
 
@@ -63,7 +63,7 @@ impl Membership {
         from: NodeId,
         number: u64,
     ) -> Option<Change> {
-        let claim = self.candidates.by_request.remove(&number)?;
-        self.apply_claim(cx, from, &Claim { status: Status::Up, ..claim }, Channel::Verified)
+        let update = self.candidates.by_request.remove(&number)?;
+        self.apply_update(cx, from, &Update { status: Status::Up, ..update }, Channel::Verified)
     }
 }

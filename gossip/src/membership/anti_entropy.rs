@@ -12,7 +12,7 @@ use core::{
 
 use quorate_machine::{NodeId, Time};
 
-use super::{Claim, Membership, Row, Status, table::BUCKETS};
+use super::{Membership, Row, Status, Update, table::BUCKETS};
 use crate::{context::Context, message::Body};
 
 /// The number of messages at which the response to a comparison is truncated.
@@ -121,7 +121,7 @@ impl Membership {
 
     /// Continues a truncated comparison while it finds members. Under steady writes, or if this table is
     /// full, the tables of a large group never become equal.
-    pub(crate) fn on_compared(&mut self, cx: &mut Context<'_>, from: NodeId, more: bool) {
+    pub(crate) fn on_synced(&mut self, cx: &mut Context<'_>, from: NodeId, more: bool) {
         let comparison = &mut self.anti_entropy.comparison;
         comparison.has_response = true;
         if !more {
@@ -141,7 +141,7 @@ impl Membership {
     fn request_comparison(&mut self, cx: &mut Context<'_>, with: NodeId) {
         self.anti_entropy.compare_at = cx.now + cx.config.probe_every;
         cx.counters.comparisons += 1;
-        self.send_without_updates(cx, with, Body::Compare(self.table.checksums().to_vec()));
+        self.send_without_gossip(cx, with, Body::Sync(self.table.checksums().to_vec()));
     }
 
     /// Finishes joining, now that the table is complete. From here on, this process wins against a joining
@@ -158,7 +158,7 @@ impl Membership {
 impl Membership {
     /// Responds with the rows of all buckets that differ, as far as they fit. Live members come first, since
     /// an old group has far more departed ones.
-    pub(crate) fn on_compare(&self, cx: &mut Context<'_>, from: NodeId, checksums: &[u64]) {
+    pub(crate) fn on_sync(&self, cx: &mut Context<'_>, from: NodeId, checksums: &[u64]) {
         if checksums.len() != BUCKETS {
             cx.counters.nonsense += 1;
             return;
@@ -187,7 +187,7 @@ impl Membership {
 
         let last = pages.len();
         for (nth, page) in (1..).zip(pages) {
-            self.send_claims(cx, from, Body::Compared { more: !has_all_live && nth == last }, page);
+            self.send_updates(cx, from, Body::Synced { more: !has_all_live && nth == last }, page);
         }
     }
 
@@ -195,15 +195,15 @@ impl Membership {
     fn fill_pages(
         &self,
         cx: &Context<'_>,
-        pages: &mut Vec<Vec<Claim>>,
+        pages: &mut Vec<Vec<Update>>,
         rows: &[&Row],
         pages_max: usize,
     ) -> bool {
-        let capacity = self.capacity_beside(cx, &Body::Compared { more: true });
-        let mut used: usize = pages.last().map_or(0, |page| page.iter().map(Claim::bytes).sum());
+        let capacity = self.capacity_beside(cx, &Body::Synced { more: true });
+        let mut used: usize = pages.last().map_or(0, |page| page.iter().map(Update::bytes).sum());
         for row in rows {
-            let claim = row.claim(cx.config.id);
-            let bytes = claim.bytes();
+            let update = row.update(cx.config.id);
+            let bytes = update.bytes();
             if pages.is_empty() || used + bytes > capacity {
                 if pages.len() >= pages_max {
                     return false;
@@ -213,7 +213,7 @@ impl Membership {
             }
 
             let last = pages.len() - 1;
-            pages[last].push(claim);
+            pages[last].push(update);
             used += bytes;
         }
         true

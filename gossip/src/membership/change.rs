@@ -4,11 +4,11 @@ use quorate_machine::NodeId;
 
 use crate::message::Body;
 
-/// What a claim has changed. The table already has the new row.
+/// What an update has changed. The table already has the new row.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Change {
     pub(crate) id: NodeId,
-    /// The member that has sent the claim, or this node if it is its own conclusion.
+    /// The member that has sent the update, or this node if it is its own conclusion.
     pub(crate) source: NodeId,
     pub(crate) channel: Channel,
     /// Whether the table had a row for this very process.
@@ -36,7 +36,7 @@ impl Change {
     }
 }
 
-/// How a claim has reached this node.
+/// How an update has reached this node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Channel {
     /// An update, or a conclusion of this node. It is disseminated further.
@@ -48,8 +48,8 @@ pub(crate) enum Channel {
 }
 
 impl Channel {
-    /// The channel of the claims that accompany this body.
+    /// The channel of the updates that accompany this body.
     pub(crate) const fn of(body: &Body) -> Self {
-        if matches!(body, Body::Compared { .. }) { Self::AntiEntropy } else { Self::Gossip }
+        if matches!(body, Body::Synced { .. }) { Self::AntiEntropy } else { Self::Gossip }
     }
 }

@@ -76,7 +76,7 @@ impl Membership {
     /// So a publisher sends its initial version. If the response arrives, later messages have the current
     /// one.
     fn reconnect_to(&mut self, cx: &mut Context<'_>, id: NodeId, address: Bytes) {
-        let mut own = self.own_claim();
+        let mut own = self.own_update();
         let is_live = |row: &Row| row.address == address && row.status.is_live();
         if own.keys > 0 && own.status.is_live() && !self.table.rows().iter().any(is_live) {
             own.version.number = 0;

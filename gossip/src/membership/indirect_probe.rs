@@ -13,7 +13,7 @@ const PENDING_MAX: usize = 1_024;
 /// The requests that this node has not responded to yet.
 #[derive(Clone, Debug, Default, Hash)]
 pub(super) struct IndirectProbes {
-    /// By the number of this node's ping. Each has a [`Timer::Silent`].
+    /// By the number of this node's ping. Each has a [`Timer::Nack`].
     pending: BTreeMap<u64, Request>,
 }
 
@@ -27,7 +27,13 @@ struct Request {
 
 impl Membership {
     /// Pings the target on behalf of the requester.
-    pub(crate) fn on_relay(&mut self, cx: &mut Context<'_>, requester: NodeId, number: u64, target: NodeId) {
+    pub(crate) fn on_ping_req(
+        &mut self,
+        cx: &mut Context<'_>,
+        requester: NodeId,
+        number: u64,
+        target: NodeId,
+    ) {
         let is_full = self.indirect_probes.pending.len() >= PENDING_MAX;
         if is_full || self.table.get(target).is_none() || target == cx.config.id {
             return;
@@ -36,8 +42,8 @@ impl Membership {
         let ping = self.outgoing.next_number();
         self.indirect_probes.pending.insert(ping, Request { requester, target, number });
         // The requester waits for at least another `probe_timeout`.
-        cx.timers.add(cx.now + cx.config.probe_timeout / 5 * 4, Timer::Silent { number: ping });
-        self.send_without_updates(cx, target, Body::Ping(ping));
+        cx.timers.add(cx.now + cx.config.probe_timeout / 5 * 4, Timer::Nack { number: ping });
+        self.send_without_gossip(cx, target, Body::Ping(ping));
     }
 
     /// Only the target's response counts, because another member may have its address by now.
@@ -45,13 +51,13 @@ impl Membership {
         let Some(&request) = self.indirect_probes.pending.get(&ping) else { return };
         if request.target == from {
             self.indirect_probes.pending.remove(&ping);
-            self.send_without_updates(cx, request.requester, Body::Pong(request.number));
+            self.send_without_gossip(cx, request.requester, Body::Ack(request.number));
         }
     }
 
-    pub(crate) fn on_silent_due(&mut self, cx: &mut Context<'_>, ping: u64) {
+    pub(crate) fn on_nack_due(&mut self, cx: &mut Context<'_>, ping: u64) {
         if let Some(request) = self.indirect_probes.pending.remove(&ping) {
-            self.send(cx, request.requester, Body::Silent(request.number));
+            self.send(cx, request.requester, Body::Nack(request.number));
         }
     }
 }

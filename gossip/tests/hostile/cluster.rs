@@ -4,7 +4,7 @@ use core::time::Duration;
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use quorate_gossip::{Body, Command, Config, Gossip, Lab, Message, NodeId, Seed, Time};
+use quorate_gossip::{Command, Config, Gossip, Lab, Message, NodeId, Seed, Time, message::Body};
 use quorate_machine::Rng;
 use quorate_subjects::gossip::Driven;
 
@@ -130,7 +130,7 @@ impl Cluster {
         }
         for (_, to, message) in self.lab.lost() {
             oracle.on_send(&message, &mut self.marks);
-            if !matches!(message.body, Body::Ping(_) | Body::Pong(_)) {
+            if !matches!(message.body, Body::Ping(_) | Body::Ack(_)) {
                 self.active_at = self.lab.now();
             }
             for delay in self.network.delays(to, &message, &mut self.rng) {
@@ -159,7 +159,7 @@ impl Cluster {
         }
     }
 
-    /// Runs until the members agree, have no suspects or trouble, and have sent only probes for over `heal_every`.
+    /// Runs until the members agree, have no suspects or health_score, and have sent only probes for over `heal_every`.
     pub(super) fn rest(&mut self) {
         let end = self.lab.now() + Duration::from_secs(300);
         while let Some(id) = self.oracles.keys().find(|id| !self.is_at_rest(**id)) {
@@ -173,7 +173,7 @@ impl Cluster {
         let Some(summary) = self.member(id).map(Gossip::summary) else { return true };
         let is_quiet = self.lab.now().since(self.active_at) > Duration::from_secs(10);
         // Only a successful probe improves the local health.
-        let is_healthy = summary.trouble == 0 || summary.live == 0;
+        let is_healthy = summary.health_score == 0 || summary.live == 0;
         let mut others = self.oracles.keys().filter_map(|other| self.member(*other));
         let has_same_sum = others.all(|other| other.summary().sum == summary.sum);
         is_quiet && is_healthy && has_same_sum && summary.suspects == 0 && self.has_converged(id)

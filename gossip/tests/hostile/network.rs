@@ -3,7 +3,7 @@
 use core::time::Duration;
 use std::collections::BTreeSet;
 
-use quorate_gossip::{Body, Message, NodeId};
+use quorate_gossip::{Message, NodeId, message::Body};
 use quorate_machine::Rng;
 
 /// The default has no fault.

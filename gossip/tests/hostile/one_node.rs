@@ -1,4 +1,4 @@
-//! One real node, whose peers the search plays. Their claims arrive in any order, and their responses are late,
+//! One real node, whose peers the search plays. Their updates arrive in any order, and their responses are late,
 //! repeated or lost. So a short run has combinations that a real group rarely produces. The reference model is the
 //! only check.
 //!
@@ -9,8 +9,9 @@ pub(super) mod edge_cases;
 use core::time::Duration;
 
 use quorate_gossip::{
-    Body, Bytes, Claim, Command, Config, Effect, Errand, Event, Input, InputOf, Machine, Message, NodeId,
-    Outbox, Refusal, Seed, Status, Tag, Time, Version, Why,
+    Bytes, Command, Config, Effect, Event, Input, InputOf, Machine, Message, NodeId, Outbox, Refusal, Seed,
+    Tag, Time, Why,
+    message::{Body, BroadcastId, Incarnation, Status, Update},
 };
 use quorate_machine::Rng;
 use quorate_sim::harness::pick;
@@ -42,14 +43,14 @@ struct Search {
     config: Config,
     node: Driven,
     now: Time,
-    /// The latest claim of each peer about itself.
-    peers: Vec<Claim>,
-    /// Earlier claims, which can still arrive.
-    history: Vec<Claim>,
+    /// The latest update of each peer about itself.
+    peers: Vec<Update>,
+    /// Earlier updates, which can still arrive.
+    history: Vec<Update>,
     /// The responses that have not arrived yet.
     responses: Vec<Message>,
     /// The ranges of the latest broadcast that the node was asked to serve.
-    ranges: Vec<Errand>,
+    ranges: Vec<BroadcastId>,
     /// The number of the latest ping whose target was declared dead in the same step.
     ping_to_dead: Option<u64>,
     /// The messages that the node has sent.
@@ -87,9 +88,9 @@ fn address(number: u64, width: usize) -> Bytes {
 }
 
 /// The address is as long as that in `config`. Every other restart changes it.
-fn up(config: &Config, node: NodeId, version: Version) -> Claim {
+fn up(config: &Config, node: NodeId, version: Incarnation) -> Update {
     let address = address(node.0 + u64::from(version.life / 2) * ADDRESS_STRIDE, config.address.len());
-    Claim { node, version, status: Status::Up, by: NodeId(0), keys: 0, address }
+    Update { node, version, status: Status::Up, by: NodeId(0), keys: 0, address }
 }
 
 impl Search {
@@ -97,7 +98,7 @@ impl Search {
         let mut rng = Rng::new(seed);
         let size = if seed % 8 == 1 { LARGE_GROUP } else { pick(&mut rng, &[2, 4, 8, 12]) };
         let peers: Vec<_> =
-            (2..=size).map(|id| up(&config, NodeId(id), Version { number: 1, life: 1 })).collect();
+            (2..=size).map(|id| up(&config, NodeId(id), Incarnation { number: 1, life: 1 })).collect();
 
         config.state_bytes_max = pick(&mut rng, &[100, 2_000]);
         config.forget_after = Duration::from_secs(pick(&mut rng, &[15, 3_600]));
@@ -136,8 +137,8 @@ impl Search {
         match self.rng.below(18) {
             0..3 => self.change_peer(),
             3 => {
-                let claim = pick(&mut self.rng, &self.history);
-                self.pass_on(claim);
+                let update = pick(&mut self.rng, &self.history);
+                self.pass_on(update);
             }
             4 => self.accuse_node(),
             5 => self.request(),
@@ -155,28 +156,28 @@ impl Search {
 
     /// A peer may refute or restart, and the node learns only of what became of it afterwards.
     fn change_peer(&mut self) {
-        let Claim { node, mut version, .. } = pick(&mut self.rng, &self.peers);
+        let Update { node, mut version, .. } = pick(&mut self.rng, &self.peers);
         match self.rng.below(4) {
-            0 => version = Version { number: version.number + 100, life: version.life + 1 },
+            0 => version = Incarnation { number: version.number + 100, life: version.life + 1 },
             1 | 2 => version.number += 1,
             _ => {}
         }
-        let mut claim = up(&self.config, node, version);
+        let mut update = up(&self.config, node, version);
         self.peers.retain(|peer| peer.node != node);
-        self.peers.push(claim.clone());
+        self.peers.push(update.clone());
 
-        claim.status =
+        update.status =
             pick(&mut self.rng, &[Status::Up, Status::Up, Status::Suspect, Status::Down, Status::Left]);
-        if matches!(claim.status, Status::Suspect | Status::Down) {
-            claim.by = pick(&mut self.rng, &self.peers).node;
+        if matches!(update.status, Status::Suspect | Status::Down) {
+            update.by = pick(&mut self.rng, &self.peers).node;
         }
-        self.history.push(claim.clone());
-        self.pass_on(claim);
+        self.history.push(update.clone());
+        self.pass_on(update);
     }
 
     /// The sender may have restarted at another address since.
     fn late_ping(&mut self) {
-        let Claim { node, version, .. } = pick(&mut self.rng, &self.history);
+        let Update { node, version, .. } = pick(&mut self.rng, &self.history);
         self.receive(self.message(up(&self.config, node, version), Body::Ping(1)));
     }
 
@@ -185,7 +186,7 @@ impl Search {
         let suspect = pick(&mut self.rng, &self.peers);
         let accuser = pick(&mut self.rng, &self.peers).node;
         for by in [accuser, OWN, accuser, OWN] {
-            self.pass_on(Claim { status: Status::Suspect, by, ..suspect.clone() });
+            self.pass_on(Update { status: Status::Suspect, by, ..suspect.clone() });
         }
     }
 
@@ -193,7 +194,7 @@ impl Search {
         let version = self.node.gossip().summary().version;
         let status = pick(&mut self.rng, &[Status::Suspect, Status::Down]);
         let address = self.config.address.clone();
-        self.pass_on(Claim { node: OWN, version, status, by: NodeId(2), keys: 0, address });
+        self.pass_on(Update { node: OWN, version, status, by: NodeId(2), keys: 0, address });
     }
 
     /// Another process with the node's id overtakes its version.
@@ -202,17 +203,17 @@ impl Search {
         if self.is_leaving && summary.is_member {
             self.marks.insert(RIVAL_WHILE_LEAVING);
         }
-        self.pass_on(up(&self.config, OWN, Version { number: summary.version.number + 100, life: 2 }));
+        self.pass_on(up(&self.config, OWN, Incarnation { number: summary.version.number + 100, life: 2 }));
     }
 
-    /// A peer sends a claim, as gossip or as a row of its table.
-    fn pass_on(&mut self, claim: Claim) {
+    /// A peer sends an update, as gossip or as a row of its table.
+    fn pass_on(&mut self, update: Update) {
         let sender = pick(&mut self.rng, &self.peers);
-        let body = pick(&mut self.rng, &[Body::News, Body::News, Body::Compared { more: false }]);
-        if sender.node != claim.node {
-            self.receive(Message { claims: vec![claim], ..self.message(sender, body) });
-        } else if matches!(claim.status, Status::Up | Status::Left) {
-            self.receive(self.message(claim, Body::Ping(1)));
+        let body = pick(&mut self.rng, &[Body::News, Body::News, Body::Synced { more: false }]);
+        if sender.node != update.node {
+            self.receive(Message { updates: vec![update], ..self.message(sender, body) });
+        } else if matches!(update.status, Status::Up | Status::Left) {
+            self.receive(self.message(update, Body::Ping(1)));
         }
     }
 
@@ -220,7 +221,7 @@ impl Search {
         let sender = pick(&mut self.rng, &self.peers);
         let target = pick(&mut self.rng, &self.peers).node;
         let number = self.rng.draw();
-        let bodies = [Body::Ping(number), Body::Relay { number, target }, Body::Compare(vec![1; 64])];
+        let bodies = [Body::Ping(number), Body::PingReq { number, target }, Body::Sync(vec![1; 64])];
         let body = pick(&mut self.rng, &bodies);
         self.receive(self.message(sender, body));
     }
@@ -234,14 +235,17 @@ impl Search {
             let first = self.rng.below(32) << 59;
             let last = first + (u64::MAX >> 5);
             self.ranges =
-                vec![Errand { origin: origin.node, life: origin.version.life, number, first, last }];
+                vec![BroadcastId { origin: origin.node, life: origin.version.life, number, first, last }];
         }
 
-        let errand = pick(&mut self.rng, &self.ranges);
-        let middle = errand.first + (errand.last - errand.first) / 2;
-        self.ranges.extend([Errand { last: middle, ..errand }, Errand { first: middle + 1, ..errand }]);
-        let message = format!("{} {} {}", errand.origin, errand.life, errand.number).into();
-        self.receive(self.message(sender, Body::Tell { errand, message }));
+        let broadcast_id = pick(&mut self.rng, &self.ranges);
+        let middle = broadcast_id.first + (broadcast_id.last - broadcast_id.first) / 2;
+        self.ranges.extend([
+            BroadcastId { last: middle, ..broadcast_id },
+            BroadcastId { first: middle + 1, ..broadcast_id },
+        ]);
+        let message = format!("{} {} {}", broadcast_id.origin, broadcast_id.life, broadcast_id.number).into();
+        self.receive(self.message(sender, Body::Tell { broadcast_id, message }));
     }
 
     fn command(&mut self) {
@@ -288,19 +292,19 @@ impl Search {
         self.now = end;
     }
 
-    fn message(&self, sender: Claim, body: Body) -> Message {
-        Message { sender, sum: self.node.gossip().summary().sum, body, claims: Vec::new() }
+    fn message(&self, sender: Update, body: Body) -> Message {
+        Message { sender, sum: self.node.gossip().summary().sum, body, updates: Vec::new() }
     }
 
     fn receive(&mut self, message: Message) {
         let from = message.sender.node;
-        let is_pong = matches!(message.body, Body::Pong(_));
+        let is_ack = matches!(message.body, Body::Ack(_));
         let live_before = self.node.gossip().summary().live;
         self.step(Input::Receive { from, message });
 
         let gossip = self.node.gossip();
-        let has_admitted = is_pong && gossip.summary().live > live_before;
-        if has_admitted && gossip.members().all(|member| member.id != from) {
+        let has_admitted = is_ack && gossip.summary().live > live_before;
+        if has_admitted && gossip.peers().all(|member| member.id != from) {
             self.marks.insert(DEPARTED_VERIFIER);
         }
     }
@@ -332,9 +336,9 @@ impl Search {
 
     fn respond(&mut self, peer: NodeId, request: &Body) {
         let body = match *request {
-            Body::Ping(number) => Body::Pong(number),
-            Body::Relay { number, .. } => pick(&mut self.rng, &[Body::Pong(number), Body::Silent(number)]),
-            Body::Tell { errand, .. } => Body::Told(errand),
+            Body::Ping(number) => Body::Ack(number),
+            Body::PingReq { number, .. } => pick(&mut self.rng, &[Body::Ack(number), Body::Nack(number)]),
+            Body::Tell { broadcast_id, .. } => Body::Told(broadcast_id),
             Body::Told(_) if self.peers.len() as u64 + 1 == LARGE_GROUP => {
                 self.marks.insert(RELAYS);
                 return;
@@ -349,12 +353,12 @@ impl Search {
     fn mark_ping(&mut self, peer: NodeId, message: &Message) {
         let Body::Ping(number) = message.body else { return };
         let is_own_suspicion =
-            |claim: &Claim| claim.node == peer && claim.status == Status::Suspect && claim.by == OWN;
-        if !message.claims.iter().any(is_own_suspicion) {
+            |update: &Update| update.node == peer && update.status == Status::Suspect && update.by == OWN;
+        if !message.updates.iter().any(is_own_suspicion) {
             return;
         }
 
-        if self.node.gossip().members().all(|member| member.id != peer) {
+        if self.node.gossip().peers().all(|member| member.id != peer) {
             self.ping_to_dead = Some(number);
         } else if self.ping_to_dead == Some(number) {
             self.marks.insert(READMITTED_TARGET);

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
-use quorate_gossip::{Body, Event, Message, NodeId, Tag, Why};
+use quorate_gossip::{Event, Message, NodeId, Tag, Why, message::Body};
 
 use super::Marks;
 

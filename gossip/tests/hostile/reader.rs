@@ -1,4 +1,4 @@
-//! One real node fetches the keys of a publisher, and serves them to another member. The search plays both. Claims
+//! One real node fetches the keys of a publisher, and serves them to another member. The search plays both. Updates
 //! and pages arrive in any order and from stale states, and the node often declares the publisher dead by mistake.
 //!
 //! The search omits restarts of the publisher.
@@ -8,7 +8,8 @@ mod publisher;
 use core::time::Duration;
 
 use quorate_gossip::{
-    Body, Claim, Config, Effect, Entry, Input, InputOf, Machine, Message, NodeId, Outbox, Seed, Status, Time,
+    Config, Effect, Input, InputOf, Machine, Message, NodeId, Outbox, Seed, Time,
+    message::{Body, Entry, Status, Update},
 };
 use quorate_machine::Rng;
 use quorate_sim::harness::pick;
@@ -20,12 +21,12 @@ use super::{
     oracle::{Oracle, RESYNCS},
 };
 
-const AHEAD: &str = "the publisher is declared dead after a page that is ahead of its claim";
+const AHEAD: &str = "the publisher is declared dead after a page that is ahead of its update";
 const SERVES_TOMBSTONE: &str = "the node serves a tombstone after the publisher has returned";
 pub(super) const MARKS: &[&str] = &[AHEAD, SERVES_TOMBSTONE, RESYNCS];
 
 const OWN: NodeId = NodeId(1);
-/// The member that passes on claims and pages. It responds to each ping, unlike the publisher.
+/// The member that passes on updates and pages. It responds to each ping, unlike the publisher.
 const OTHER: NodeId = NodeId(3);
 
 struct Search {
@@ -37,8 +38,8 @@ struct Search {
     has_ttl: bool,
     /// The states of the publisher, oldest first.
     history: Vec<State>,
-    /// The publisher's latest claim that the node was sent.
-    announced: Claim,
+    /// The publisher's latest update that the node was sent.
+    announced: Update,
     /// The versions after which the node has requested changes, oldest first.
     requests: Vec<u64>,
     /// The highest version that a page for the node has covered.
@@ -62,8 +63,8 @@ fn pick_recent<T: Clone>(rng: &mut Rng, all: &[T]) -> T {
     pick(rng, &all[all.len().saturating_sub(count)..])
 }
 
-fn other() -> Claim {
-    Claim { node: OTHER, address: "3".into(), ..State::new().claim }
+fn other() -> Update {
+    Update { node: OTHER, address: "3".into(), ..State::new().update }
 }
 
 impl Search {
@@ -81,7 +82,7 @@ impl Search {
             oracle: Oracle::default(),
             state_bytes_max,
             history: vec![State::new()],
-            announced: State::new().claim,
+            announced: State::new().update,
             requests: vec![0],
             sent_upto: 0,
             was_declared_dead: false,
@@ -102,8 +103,8 @@ impl Search {
             0..6 => self.change_publisher(),
             6 => self.sync_with_a_lagging_member(),
             7 => {
-                let claim = pick_recent(&mut self.rng, &self.history).claim;
-                self.receive(other(), Body::News, vec![claim]);
+                let update = pick_recent(&mut self.rng, &self.history).update;
+                self.receive(other(), Body::News, vec![update]);
             }
             8..15 => {
                 let state = pick_recent(&mut self.rng, &self.history);
@@ -111,7 +112,7 @@ impl Search {
                 self.respond(&state, after);
             }
             15..18 => {
-                let after = self.rng.below(self.latest().claim.keys + 1);
+                let after = self.rng.below(self.latest().update.keys + 1);
                 self.receive(other(), Body::Want { node: PUBLISHER, after }, Vec::new());
             }
             18 => self.wait(Duration::from_millis(400)),
@@ -133,23 +134,23 @@ impl Search {
         }
     }
 
-    /// The publisher or the other member sends a page. That member adds a claim only to a watermark.
+    /// The publisher or the other member sends a page. That member adds an update only to a watermark.
     fn respond(&mut self, state: &State, after: u64) {
         let Some(page) = state.page(after, pick(&mut self.rng, &[1, 2, 5])) else { return };
         if self.rng.below(8) == 0 {
-            self.receive(state.claim.clone(), page, Vec::new());
+            self.receive(state.update.clone(), page, Vec::new());
         } else if state.watermark > 0 {
-            self.receive(other(), page, vec![state.claim.clone()]);
+            self.receive(other(), page, vec![state.update.clone()]);
         } else {
             self.receive(other(), page, Vec::new());
         }
     }
 
-    /// The other member is only one version ahead of the claims so far, and responds to several requests.
+    /// The other member is only one version ahead of the updates so far, and responds to several requests.
     fn sync_with_a_lagging_member(&mut self) {
-        let next = self.history.iter().find(|state| state.claim.version > self.announced.version);
+        let next = self.history.iter().find(|state| state.update.version > self.announced.version);
         let Some(state) = next.cloned() else { return };
-        self.receive(other(), Body::News, vec![state.claim.clone()]);
+        self.receive(other(), Body::News, vec![state.update.clone()]);
 
         for _ in 0..self.rng.below(4) {
             self.respond(&state, self.last_request());
@@ -157,11 +158,11 @@ impl Search {
     }
 
     fn declare_dead(&mut self) {
-        let verdict = Claim { status: Status::Down, by: OTHER, ..self.announced.clone() };
+        let verdict = Update { status: Status::Down, by: OTHER, ..self.announced.clone() };
         self.receive(other(), Body::News, vec![verdict]);
         self.wait(Duration::from_secs(3));
 
-        if self.node.gossip().members().all(|member| member.id != PUBLISHER) {
+        if self.node.gossip().peers().all(|member| member.id != PUBLISHER) {
             self.was_declared_dead = true;
             if self.sent_upto > self.announced.version.number {
                 self.marks.insert(AHEAD);
@@ -175,7 +176,7 @@ impl Search {
         state.refute();
         self.history.push(state.clone());
 
-        self.receive(state.claim.clone(), Body::News, Vec::new());
+        self.receive(state.update.clone(), Body::News, Vec::new());
         self.wait(Duration::from_millis(400));
         for _ in 0..30 {
             self.respond(&state, self.last_request());
@@ -196,17 +197,17 @@ impl Search {
         self.now = end;
     }
 
-    fn receive(&mut self, sender: Claim, body: Body, claims: Vec<Claim>) {
-        for claim in claims.iter().chain([&sender]) {
-            if claim.node == PUBLISHER && claim.version > self.announced.version {
-                self.announced = claim.clone();
+    fn receive(&mut self, sender: Update, body: Body, updates: Vec<Update>) {
+        for update in updates.iter().chain([&sender]) {
+            if update.node == PUBLISHER && update.version > self.announced.version {
+                self.announced = update.clone();
             }
         }
         if let Body::Keys { upto, .. } = body {
             self.sent_upto = self.sent_upto.max(upto);
         }
 
-        let message = Message { sender, sum: self.node.gossip().summary().sum, body, claims };
+        let message = Message { sender, sum: self.node.gossip().summary().sum, body, updates };
         self.step(Input::Receive { from: message.sender.node, message });
     }
 
@@ -234,7 +235,7 @@ impl Search {
         }
 
         for number in pings {
-            self.receive(other(), Body::Pong(number), Vec::new());
+            self.receive(other(), Body::Ack(number), Vec::new());
         }
     }
 

@@ -1,7 +1,8 @@
 //! Broadcasts: how they are divided among relays, and what a crashed or lagging member does to them.
 
 use quorate_gossip::{
-    Body, Builder, Command, Effect, Errand, Event, Gossip, Lab, NodeId, Refusal, Stepper, Time,
+    Builder, Command, Effect, Event, Gossip, Lab, NodeId, Refusal, Stepper, Time,
+    message::{Body, BroadcastId},
 };
 
 use super::ring;
@@ -75,9 +76,9 @@ pub(crate) fn the_broadcasts_that_wait_for_an_unresponsive_member_are_bounded() 
 
 /// Whether a relay acknowledges a range in which it knows no member.
 fn acknowledges_empty_range(mut relay: Stepper<Gossip>, millis: u64) -> bool {
-    let errand = Errand { last: 1_000, ..ring(2, 1) };
-    receive_at(&mut relay, millis, Body::Tell { errand, message: "message".into() }, Vec::new());
-    sent_at(&mut relay, millis).iter().any(|sent| sent.body == Body::Told(errand))
+    let broadcast_id = BroadcastId { last: 1_000, ..ring(2, 1) };
+    receive_at(&mut relay, millis, Body::Tell { broadcast_id, message: "message".into() }, Vec::new());
+    sent_at(&mut relay, millis).iter().any(|sent| sent.body == Body::Told(broadcast_id))
 }
 
 #[test]
@@ -103,9 +104,13 @@ fn a_broadcast_is_divided_into_the_quarters_of_the_ring_and_the_newest_members()
     receive_at(&mut node, 0, Body::News, (0..500).map(|nth| up((1 << 32) + nth)).collect());
 
     let mut single_members = 0;
-    for Delegation { errand, .. } in broadcast(&mut node, 0) {
-        assert_eq!(errand.first / QUARTER, errand.last / QUARTER, "{errand:?} spans two quarters");
-        single_members += u64::from(errand.first == errand.last);
+    for Delegation { broadcast_id, .. } in broadcast(&mut node, 0) {
+        assert_eq!(
+            broadcast_id.first / QUARTER,
+            broadcast_id.last / QUARTER,
+            "{broadcast_id:?} spans two quarters"
+        );
+        single_members += u64::from(broadcast_id.first == broadcast_id.last);
     }
     assert_eq!(single_members, NEWEST);
 }
@@ -117,7 +122,8 @@ fn an_origin_alternates_between_direct_attempts_and_detours() {
 
     let mut retries = Vec::new();
     for now in (100..=20_000).step_by(100) {
-        let copies = delegations_at(&mut node, now).into_iter().filter(|copy| copy.errand == first.errand);
+        let copies =
+            delegations_at(&mut node, now).into_iter().filter(|copy| copy.broadcast_id == first.broadcast_id);
         retries.extend(copies.map(|copy| if copy.to == first.to { "direct" } else { "detour" }));
     }
     retries.dedup();
@@ -128,12 +134,17 @@ fn an_origin_alternates_between_direct_attempts_and_detours() {
 fn a_node_serves_at_most_4096_broadcasts_and_1024_indirect_probes() {
     let mut node = member_among(1);
     for number in 0..=1_024 {
-        receive_from(&mut node, 0, 2, Body::Relay { number, target: NodeId(2) });
+        receive_from(&mut node, 0, 2, Body::PingReq { number, target: NodeId(2) });
     }
     assert_eq!(sent_at(&mut node, 0).len(), 1_024, "indirect probes");
 
     for number in 0..=4_096 {
-        receive_from(&mut node, 0, 2, Body::Tell { errand: ring(2, number), message: "message".into() });
+        receive_from(
+            &mut node,
+            0,
+            2,
+            Body::Tell { broadcast_id: ring(2, number), message: "message".into() },
+        );
     }
     assert_eq!(delegations_at(&mut node, 0).len(), 4_096, "broadcasts");
 }
@@ -147,8 +158,8 @@ fn a_broadcast_is_not_resent_while_its_receiver_acknowledges_earlier_ones() {
         let mut node = member_among(2);
         let first = broadcast(&mut node, 0);
         let second = broadcast(&mut node, 0).into_iter().filter(|sent| sent.to == 3);
-        for Delegation { to, errand } in first.into_iter().chain(second) {
-            receive_from(&mut node, millis, to, Body::Told(errand));
+        for Delegation { to, broadcast_id } in first.into_iter().chain(second) {
+            receive_from(&mut node, millis, to, Body::Told(broadcast_id));
         }
         delegations_at(&mut node, retry_at).len()
     };
@@ -161,12 +172,13 @@ fn a_broadcast_is_not_resent_while_its_receiver_acknowledges_earlier_ones() {
 fn a_member_that_lacks_the_first_broadcast_is_sent_only_one_window() {
     const STALLED_AT: u64 = 2_000;
     const RETRY_AFTER: u64 = 600;
-    let numbers = |sent: Vec<Delegation>| -> Vec<_> { sent.iter().map(|sent| sent.errand.number).collect() };
+    let numbers =
+        |sent: Vec<Delegation>| -> Vec<_> { sent.iter().map(|sent| sent.broadcast_id.number).collect() };
 
     // The first broadcast stalls, and the second one completes.
     let mut node = node_among(lan().suspicion_multiplier(64), 1);
-    let first = broadcast(&mut node, 0)[0].errand;
-    let second = broadcast(&mut node, STALLED_AT)[0].errand;
+    let first = broadcast(&mut node, 0)[0].broadcast_id;
+    let second = broadcast(&mut node, STALLED_AT)[0].broadcast_id;
     receive_from(&mut node, STALLED_AT, 2, Body::Told(second));
 
     // A window of further ones is accepted, and the last two are held back.

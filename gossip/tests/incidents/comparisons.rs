@@ -2,7 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use quorate_gossip::{Body, Gossip, Message, Status, Stepper};
+use quorate_gossip::{
+    Gossip, Message, Stepper,
+    message::{Body, Status},
+};
 
 use super::with_status;
 use crate::driver::{lan, member_among, node_among, receive_at, receive_from, sent_at, up};
@@ -14,9 +17,9 @@ pub(crate) fn a_joining_node_gets_all_members_in_one_response_after_many_departu
         receive_at(&mut node, 0, Body::News, (100..3_000).map(|id| with_status(id, status)).collect());
         sent_at(&mut node, 0);
 
-        receive_at(&mut node, 0, Body::Compare(vec![1; 64]), Vec::new());
+        receive_at(&mut node, 0, Body::Sync(vec![1; 64]), Vec::new());
         let first = sent_at(&mut node, 0).remove(0);
-        assert_eq!(first.claims.iter().filter(|claim| claim.status.is_live()).count(), 21);
+        assert_eq!(first.updates.iter().filter(|update| update.status.is_live()).count(), 21);
     }
 }
 
@@ -26,16 +29,16 @@ pub(crate) fn comparisons_report_every_departure_however_large_the_table_is() {
     for (live, departed) in [(20, 2_000), (1_500, 100)] {
         let mut node = member_among(live);
         let departures = (10_000..10_000 + departed).map(|id| with_status(id, Status::Left));
-        for (now, claim) in (0..).zip(departures) {
-            receive_at(&mut node, now / 100, Body::News, vec![claim]);
+        for (now, update) in (0..).zip(departures) {
+            receive_at(&mut node, now / 100, Body::News, vec![update]);
         }
         sent_at(&mut node, 20);
 
         let mut reported = BTreeSet::new();
         for _ in 0..40 {
-            receive_at(&mut node, 20, Body::Compare(vec![1; 64]), Vec::new());
-            let claims = sent_at(&mut node, 20).into_iter().flat_map(|message| message.claims);
-            reported.extend(claims.filter(|claim| claim.status == Status::Left).map(|claim| claim.node));
+            receive_at(&mut node, 20, Body::Sync(vec![1; 64]), Vec::new());
+            let updates = sent_at(&mut node, 20).into_iter().flat_map(|message| message.updates);
+            reported.extend(updates.filter(|update| update.status == Status::Left).map(|update| update.node));
         }
         assert_eq!(reported.len() as u64, departed);
     }
@@ -59,7 +62,7 @@ fn a_member_compares_tables_immediately_only_if_no_update_is_spreading() {
             sent_at(&mut node, now); // its own updates end
         }
         receive_at(&mut node, 1_000, Body::News, updates);
-        sent_at(&mut node, 1_000).iter().any(|message| matches!(message.body, Body::Compare(_)))
+        sent_at(&mut node, 1_000).iter().any(|message| matches!(message.body, Body::Sync(_)))
     };
 
     assert!(compares_after(Vec::new()), "a message without updates");
@@ -68,18 +71,18 @@ fn a_member_compares_tables_immediately_only_if_no_update_is_spreading() {
 
 /// The node's response to a comparison with these checksums.
 fn compare(node: &mut Stepper<Gossip>, sums: Vec<u64>) -> Vec<Message> {
-    receive_from(node, 100, 2, Body::Compare(sums));
+    receive_from(node, 100, 2, Body::Sync(sums));
     let sent = sent_at(node, 100).into_iter();
-    sent.filter(|message| matches!(message.body, Body::Compared { .. })).collect()
+    sent.filter(|message| matches!(message.body, Body::Synced { .. })).collect()
 }
 
 #[test]
 fn a_comparison_returns_only_the_bucket_that_differs() {
     let mut node = node_among(lan(), 640);
-    let Body::Compare(mut sums) = sent_at(&mut node, 0).remove(0).body else { panic!("it compares first") };
+    let Body::Sync(mut sums) = sent_at(&mut node, 0).remove(0).body else { panic!("it compares first") };
     sums[7] ^= 1;
 
-    let rows: usize = compare(&mut node, sums).iter().map(|message| message.claims.len()).sum();
+    let rows: usize = compare(&mut node, sums).iter().map(|message| message.updates.len()).sum();
     assert!((1..30).contains(&rows), "{rows} rows, but a bucket has about ten");
 }
 
@@ -89,7 +92,7 @@ fn a_large_table_is_truncated_and_only_the_last_message_says_so() {
     receive_at(&mut node, 0, Body::News, (3_000..3_500).map(|id| with_status(id, Status::Left)).collect());
 
     let response = compare(&mut node, vec![1; 64]);
-    let truncated_at = response.iter().position(|message| message.body == Body::Compared { more: true });
+    let truncated_at = response.iter().position(|message| message.body == Body::Synced { more: true });
     assert_eq!(truncated_at, Some(response.len() - 1));
 
     let for_empty_table = compare(&mut node, vec![0; 64]);
@@ -104,7 +107,7 @@ fn about_half_of_the_comparisons_report_the_latest_departure_first() {
     receive_at(&mut node, 1, Body::News, vec![latest.clone()]);
 
     // The two live members precede all departed ones.
-    let firsts = (0..60).map(|_| compare(&mut node, vec![1; 64])[0].claims[2].node);
+    let firsts = (0..60).map(|_| compare(&mut node, vec![1; 64])[0].updates[2].node);
     let count = firsts.filter(|id| *id == latest.node).count();
     assert!((15..45).contains(&count), "{count} of 60 comparisons");
 }

@@ -13,9 +13,9 @@ pub struct Config {
     /// Further secrets, for receiving only.
     pub(crate) accepted: Vec<String>,
     pub(crate) encryption: Encryption,
-    /// The settings that are not in `gossip`.
-    pub(crate) builder: Builder,
-    /// Intervals and limits, which must be the same on all members. `gossip.address` is the advertised host
+    /// The id with which the configuration was created.
+    pub(crate) id: NodeId,
+    /// The settings of gossip, which must be the same on all members. `gossip.address` is the advertised host
     /// and port; if it is empty, the listen address is advertised. Leave `gossip.id` as it is, or the member does
     /// not start.
     pub gossip: quorate_gossip::Config,
@@ -53,13 +53,13 @@ impl Config {
     /// assert_eq!(config.gossip.probe_every, Duration::from_secs(5));
     /// ```
     pub fn from_builder(builder: Builder, listen: impl Into<String>, secret: impl Into<String>) -> Self {
-        let gossip = builder.config().clone();
+        let gossip = quorate_gossip::Config::from(builder);
         Self {
             listen: listen.into(),
             secret: secret.into(),
             accepted: Vec::new(),
             encryption: Encryption::default(),
-            builder,
+            id: gossip.id,
             gossip,
         }
     }
@@ -136,8 +136,7 @@ impl Config {
 
 impl fmt::Debug for Config {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { listen, secret: _, accepted: _, encryption, builder, gossip } = self;
-        let gossip = &builder.clone().configure(|config| config.clone_from(gossip));
+        let Self { listen, secret: _, accepted: _, encryption, id: _, gossip } = self;
         f.debug_struct("Config")
             .field("listen", listen)
             .field("encrypts", &encryption.key.is_some())

@@ -34,7 +34,7 @@ struct ConfigFile {
     gossip: Table<GossipFile>,
 }
 
-/// The file of a [`Builder`]. `id` and `address` are only here to get a better error than an unknown field.
+/// The settings of gossip. `id` and `address` are only here to get a better error than an unknown field.
 #[derive(Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 struct GossipFile {
@@ -89,23 +89,10 @@ impl<'de> Deserialize<'de> for Config {
 
 impl GossipFile {
     fn for_member(self, id: NodeId, address: String) -> Builder {
-        let mut builder = match self.preset.or(Preset::Lan) {
+        let builder = match self.preset.or(Preset::Lan) {
             Preset::Lan => Builder::lan(id, address),
             Preset::Wan => Builder::wan(id, address),
         };
-
-        if let Some(members) = self.fanout.0 {
-            builder = builder.fanout(members);
-        }
-        if let Some(members) = self.indirect_probes.0 {
-            builder = builder.indirect_probes(members);
-        }
-        if let Some(probe_intervals) = self.suspicion_multiplier.0 {
-            builder = builder.suspicion_multiplier(probe_intervals);
-        }
-        if let Some(FileDuration(ttl)) = self.tombstone_ttl.0 {
-            builder = builder.tombstone_ttl(ttl);
-        }
 
         builder.configure(|config| {
             config.probe_every = self.probe_every.or(config.probe_every);
@@ -116,6 +103,10 @@ impl GossipFile {
             config.message_bytes_max = self.message_bytes_max.or(config.message_bytes_max);
             config.members_max = self.members_max.or(config.members_max);
             config.state_bytes_max = self.state_bytes_max.or(config.state_bytes_max);
+            config.fanout = self.fanout.or(config.fanout);
+            config.indirect_probes = self.indirect_probes.or(config.indirect_probes);
+            config.suspicion_multiplier = self.suspicion_multiplier.or(config.suspicion_multiplier);
+            config.tombstone_ttl = self.tombstone_ttl.0.map(Into::into);
         })
     }
 }

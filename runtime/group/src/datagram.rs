@@ -11,7 +11,7 @@ use std::io;
 
 use bytes::Bytes;
 use chacha20poly1305::{AeadInOut as _, KeyInit as _, XChaCha20Poly1305};
-use quorate_gossip::{Claim, Message};
+use quorate_gossip::{Message, message::Update};
 use quorate_wire::{Codec as _, Postcard};
 use siphasher::sip128::SipHasher24;
 
@@ -191,8 +191,8 @@ fn append<'a>(message: &Message, buffer: &'a mut Vec<u8>) -> io::Result<&'a mut 
 fn decode(bytes: &[u8]) -> Result<Message, DropReason> {
     let message: Message =
         Postcard::decode(&Bytes::copy_from_slice(bytes)).map_err(|_| DropReason::Message)?;
-    let is_reachable = |claim: &Claim| address::parse(&claim.address).is_some();
-    let is_valid = is_reachable(&message.sender) && message.claims.iter().all(is_reachable);
+    let is_reachable = |update: &Update| address::parse(&update.address).is_some();
+    let is_valid = is_reachable(&message.sender) && message.updates.iter().all(is_reachable);
     if is_valid { Ok(message) } else { Err(DropReason::Message) }
 }
 

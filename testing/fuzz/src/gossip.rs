@@ -4,7 +4,7 @@ use core::time::Duration;
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use quorate_gossip::{Body, Builder, Command, Event, Gossip, Message};
+use quorate_gossip::{Builder, Command, Event, Gossip, Message, message::Body};
 use quorate_machine::{Effect, EffectOf, Input, Machine as _, NodeId, OutboxOf, Seed, Tag, Time};
 use serde::{Deserialize, Serialize};
 
@@ -133,7 +133,7 @@ impl Protocol for Caller {
     }
 
     fn check_state(&mut self, gossip: &Gossip, (): &()) {
-        let mut ids: Vec<_> = gossip.members().map(|member| member.id).collect();
+        let mut ids: Vec<_> = gossip.peers().map(|member| member.id).collect();
         ids.sort();
         assert!(self.members.keys().eq(&ids), "the members are {ids:?}, not {:?}", self.members.keys());
 

@@ -8,7 +8,6 @@ mod invariants;
 mod keys;
 mod model;
 mod samples;
-mod settings;
 mod steady;
 
 use core::time::Duration;
@@ -22,13 +21,13 @@ use quorate_sim::{
     generate,
 };
 
+pub use self::driver::Driven;
 use self::{
     bridged::{FewFalsePositives, is_bridged},
     invariants::{Agreement, Broadcasts, Events, MatchesModel, NoFalsePositives},
     keys::Keys,
     steady::{Detected, Steady, Traffic},
 };
-pub use self::{driver::Driven, settings::Settings};
 use crate::streams;
 
 const PROBE_TIMEOUT: Duration = Duration::from_millis(40);
@@ -52,7 +51,7 @@ impl Subject for Group {
     type Machine = Driven;
     type App = Member;
 
-    fn config(&self, id: NodeId, plan: &Plan, _: &Member) -> Settings {
+    fn config(&self, id: NodeId, plan: &Plan, _: &Member) -> Config {
         settings(id, plan)
     }
 
@@ -137,7 +136,7 @@ impl Subject for Group {
     }
 }
 
-fn settings(id: NodeId, plan: &Plan) -> Settings {
+fn settings(id: NodeId, plan: &Plan) -> Config {
     let forget_after = Duration::from_millis(if forgets_soon(plan) { 600 } else { 60_000 });
     let config = Config {
         probe_every: Duration::from_millis(100),
@@ -152,6 +151,11 @@ fn settings(id: NodeId, plan: &Plan) -> Settings {
     };
 
     with_random_options(config, id, plan)
+}
+
+/// The minimum suspicion timeout in a small group.
+fn suspicion_min(config: &Config) -> Duration {
+    config.probe_every * config.suspicion_multiplier
 }
 
 /// How many partitions may be in effect when the liveness phase begins.
@@ -189,8 +193,7 @@ fn has_jobs(plan: &Plan) -> bool {
 }
 
 /// Draws the options. They differ between the nodes, as during a rolling restart with new settings.
-fn with_random_options(config: Config, id: NodeId, plan: &Plan) -> Settings {
-    let mut settings = Settings::from(config);
+fn with_random_options(mut settings: Config, id: NodeId, plan: &Plan) -> Config {
     let mut rng = Rng::new(plan.seed).fork(streams::NODE_OPTIONS).fork(id.0);
     // The limit for false positives in a plan with a bridge holds for the default tuning.
     if shared_choice(plan, TUNING_TOPIC, 2) == 0 && !is_bridged(plan.seed) {
@@ -285,7 +288,7 @@ pub fn plan(seed: u64) -> Plan {
 /// How long a node can suspect a member that the others have forgotten or never known. They do not confirm that
 /// suspicion. They also ignore its requests for indirect probes, and without nacks it takes itself for slow.
 fn longest_suspicion(plan: &Plan) -> Duration {
-    let minimums = NodeSet::first(plan.nodes).iter().map(|id| settings(id, plan).suspicion_min());
+    let minimums = NodeSet::first(plan.nodes).iter().map(|id| suspicion_min(&settings(id, plan)));
     let min = minimums.max().unwrap_or_default();
     model::suspicion_max(min, plan.nodes.into())
 }

@@ -8,17 +8,17 @@ use alloc::vec::Vec;
 
 use super::InFlight;
 use crate::{
-    broadcast::{Broadcasts, Errand, Received, tree},
+    broadcast::{BroadcastId, Broadcasts, Received, tree},
     context::Context,
     membership::Membership,
 };
 
 impl Broadcasts {
     /// Sends the broadcasts that an acknowledgement has brought into the window of its subrange.
-    pub(super) fn release_held(&mut self, cx: &mut Context<'_>, membership: &Membership, acked: Errand) {
-        for errand in self.in_flight.held_within_window(acked, self.window.next_number()) {
-            let lagging = self.in_flight.lagging_subranges(errand);
-            let Some(delivery) = self.in_flight.deliveries.get_mut(&errand) else { continue };
+    pub(super) fn release_held(&mut self, cx: &mut Context<'_>, membership: &Membership, acked: BroadcastId) {
+        for broadcast_id in self.in_flight.held_within_window(acked, self.window.next_number()) {
+            let lagging = self.in_flight.lagging_subranges(broadcast_id);
+            let Some(delivery) = self.in_flight.deliveries.get_mut(&broadcast_id) else { continue };
             let (held, released): (Vec<_>, Vec<_>) =
                 delivery.held.iter().partition(|subrange| subrange.overlaps_any(&lagging));
             delivery.held = held;
@@ -32,10 +32,10 @@ impl Broadcasts {
 
 impl InFlight {
     /// The subranges that must not get this broadcast yet, because they would then discard an earlier one.
-    pub(super) fn lagging_subranges(&self, errand: Errand) -> Vec<Errand> {
-        let end = (errand.number + 1).saturating_sub(Received::WINDOW);
+    pub(super) fn lagging_subranges(&self, broadcast_id: BroadcastId) -> Vec<BroadcastId> {
+        let end = (broadcast_id.number + 1).saturating_sub(Received::WINDOW);
         let mut lagging = Vec::new();
-        for (_, delivery) in self.of_origin(errand, 0..end) {
+        for (_, delivery) in self.of_origin(broadcast_id, 0..end) {
             lagging.extend_from_slice(&delivery.unacked);
             lagging.extend_from_slice(delivery.confirmation.remaining());
         }
@@ -44,13 +44,13 @@ impl InFlight {
 
     /// The broadcasts that are held back from a subrange, although they are within a window of the oldest one
     /// that it lacks.
-    fn held_within_window(&self, subrange: Errand, next_number: u64) -> Vec<Errand> {
+    fn held_within_window(&self, subrange: BroadcastId, next_number: u64) -> Vec<BroadcastId> {
         let mut started = self.of_origin(subrange, 0..next_number);
         let oldest = started.find(|(_, delivery)| subrange.overlaps_any(&delivery.unacked));
         let Some((oldest, _)) = oldest else { return Vec::new() };
 
         let window = self.of_origin(subrange, oldest.number..oldest.number + Received::WINDOW);
         let held = window.filter(|(_, delivery)| subrange.overlaps_any(&delivery.held));
-        held.map(|(errand, _)| *errand).collect()
+        held.map(|(broadcast_id, _)| *broadcast_id).collect()
     }
 }

@@ -1,7 +1,10 @@
 //! The same search with other settings and with inputs at their limits. After its faults, the node must come to rest,
 //! and have all of its capacity again.
 
-use quorate_gossip::{Body, Builder, Claim, Command, Errand, Input, Message, NodeId, Version};
+use quorate_gossip::{
+    Builder, Command, Input, Message, NodeId,
+    message::{Body, BroadcastId, Incarnation, Update},
+};
 use quorate_machine::Rng;
 use quorate_sim::harness::pick;
 
@@ -84,11 +87,12 @@ impl Search {
         let before = self.node.gossip().summary();
         let life = pick(&mut self.rng, &[before.version.life, 1, u32::MAX]);
         let rival_address = address(OWN.0 + ADDRESS_STRIDE, self.config.address.len());
-        let sender = Claim { address: rival_address, ..up(&self.config, OWN, Version { number: 0, life }) };
+        let sender =
+            Update { address: rival_address, ..up(&self.config, OWN, Incarnation { number: 0, life }) };
 
         self.submit(Command::Join(vec![sender.address.clone()]));
-        let body = pick(&mut self.rng, &[Body::Ping(1), Body::Pong(1), Body::News]);
-        let is_response = body == Body::Pong(1) && life != before.version.life;
+        let body = pick(&mut self.rng, &[Body::Ping(1), Body::Ack(1), Body::News]);
+        let is_response = body == Body::Ack(1) && life != before.version.life;
         self.receive(self.message(sender, body));
 
         let is_member = self.node.gossip().summary().is_member;
@@ -133,24 +137,24 @@ impl Search {
         let sender = pick(&mut self.rng, &self.peers);
         let other = up(&self.config, NodeId(999), sender.version);
         let reversed =
-            Errand { origin: sender.node, life: sender.version.life, number: 9, first: 1, last: 0 };
+            BroadcastId { origin: sender.node, life: sender.version.life, number: 9, first: 1, last: 0 };
 
         let mut from = sender.node;
         let mut message = self.message(sender, Body::News);
         match self.rng.below(6) {
             0 => from = other.node,
-            1 => message.claims.push(Claim { node: NodeId(u64::MAX - 63), ..other }),
-            2 => message.claims.push(Claim { version: Version { number: u64::MAX, life: 1 }, ..other }),
-            3 => message.claims.push(Claim { address: address(other.node.0, 261), ..other }),
-            4 => message.body = Body::Compare(vec![1; pick(&mut self.rng, &[0, 63, 65])]),
-            _ => message.body = Body::Tell { errand: reversed, message: "reversed".into() },
+            1 => message.updates.push(Update { node: NodeId(u64::MAX - 63), ..other }),
+            2 => message.updates.push(Update { version: Incarnation { number: u64::MAX, life: 1 }, ..other }),
+            3 => message.updates.push(Update { address: address(other.node.0, 261), ..other }),
+            4 => message.body = Body::Sync(vec![1; pick(&mut self.rng, &[0, 63, 65])]),
+            _ => message.body = Body::Tell { broadcast_id: reversed, message: "reversed".into() },
         }
 
         let sender = message.sender.node;
         let before = self.node.gossip().summary();
         self.step(Input::Receive { from, message });
         let gossip = self.node.gossip();
-        if before.is_member && gossip.members().any(|member| member.id == sender) {
+        if before.is_member && gossip.peers().any(|member| member.id == sender) {
             assert_eq!(gossip.summary().counters.nonsense, before.counters.nonsense + 1);
         }
     }
@@ -201,7 +205,7 @@ impl Search {
         assert!(self.sent.iter().all(is_probe), "at rest, it sends {:?}", self.sent);
         assert_eq!(summary.live, self.peers.len().min(self.config.members_max - 1));
         assert_eq!(summary.suspects, 0);
-        assert_eq!(summary.trouble, 0);
+        assert_eq!(summary.health_score, 0);
         assert_eq!(self.outcomes, self.commands, "a command has no outcome");
     }
 
@@ -220,22 +224,22 @@ impl Search {
 
     /// A node at rest has no slot in use, so it serves exactly as many requests as it has slots.
     fn flood(&mut self) {
-        let member = self.node.gossip().members().next().expect("a member");
+        let member = self.node.gossip().peers().next().expect("a member");
         let peer = self.peers.iter().find(|peer| peer.node == member.id).expect("a peer").clone();
 
         self.sent.clear();
         for number in 0..=INDIRECT_PROBES_MAX as u64 {
-            self.receive(self.message(peer.clone(), Body::Relay { number, target: peer.node }));
+            self.receive(self.message(peer.clone(), Body::PingReq { number, target: peer.node }));
         }
         assert_eq!(self.count_sent(|body| matches!(body, Body::Ping(_))), INDIRECT_PROBES_MAX);
         self.run_for(self.config.probe_timeout);
-        assert_eq!(self.count_sent(|body| matches!(body, Body::Silent(_))), INDIRECT_PROBES_MAX);
+        assert_eq!(self.count_sent(|body| matches!(body, Body::Nack(_))), INDIRECT_PROBES_MAX);
 
         // The range of each request is that of the peer alone, as the node's own broadcast has it.
         self.sent.clear();
         self.submit(Command::Tell("range".into()));
         let range = self.sent.iter().find_map(|message| match message.body {
-            Body::Tell { errand, .. } if errand.first == errand.last => Some(errand),
+            Body::Tell { broadcast_id, .. } if broadcast_id.first == broadcast_id.last => Some(broadcast_id),
             _ => None,
         });
         let range = range.expect("the newest members get a broadcast directly");
@@ -243,8 +247,8 @@ impl Search {
 
         self.sent.clear();
         for number in 1_000..=1_000 + RELAYED_MAX as u64 {
-            let errand = Errand { origin: peer.node, life: peer.version.life, number, ..range };
-            self.receive(self.message(peer.clone(), Body::Tell { errand, message: "flood".into() }));
+            let broadcast_id = BroadcastId { origin: peer.node, life: peer.version.life, number, ..range };
+            self.receive(self.message(peer.clone(), Body::Tell { broadcast_id, message: "flood".into() }));
         }
         assert_eq!(self.count_sent(|body| matches!(body, Body::Tell { .. })), RELAYED_MAX);
         self.serve(1);

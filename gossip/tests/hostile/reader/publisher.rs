@@ -2,7 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use quorate_gossip::{Body, Bytes, Claim, Entry, NodeId, Status, Version};
+use quorate_gossip::{
+    Bytes, NodeId,
+    message::{Body, Entry, Incarnation, Status, Update},
+};
 
 pub(super) const PUBLISHER: NodeId = NodeId(2);
 const LIFE: u32 = 1;
@@ -11,7 +14,7 @@ const ENTRY_OVERHEAD_MAX: usize = 10;
 
 #[derive(Clone)]
 pub(super) struct State {
-    pub(super) claim: Claim,
+    pub(super) update: Update,
     /// The version of the latest expired tombstone.
     pub(super) watermark: u64,
     /// The latest change of each key.
@@ -20,8 +23,8 @@ pub(super) struct State {
 
 impl State {
     pub(super) fn new() -> Self {
-        let version = Version { number: 1, life: LIFE };
-        let claim = Claim {
+        let version = Incarnation { number: 1, life: LIFE };
+        let update = Update {
             node: PUBLISHER,
             version,
             status: Status::Up,
@@ -29,12 +32,12 @@ impl State {
             keys: 0,
             address: "2".into(),
         };
-        Self { claim, watermark: 0, changes: BTreeMap::new() }
+        Self { update, watermark: 0, changes: BTreeMap::new() }
     }
 
     /// A value begins with the process id and its version, so later ones are greater.
     pub(super) fn set(&mut self, key: Bytes, size: Option<usize>) {
-        let version = self.claim.version.number + 1;
+        let version = self.update.version.number + 1;
         let value =
             size.map(|size| [&LIFE.to_be_bytes()[..], &version.to_be_bytes(), &vec![0; size]].concat());
         self.write(key, value.map(Bytes::from));
@@ -42,12 +45,12 @@ impl State {
 
     fn write(&mut self, key: Bytes, value: Option<Bytes>) {
         self.refute();
-        self.claim.keys = self.claim.version.number;
-        self.changes.insert(key.clone(), Entry { at: self.claim.keys, key, value });
+        self.update.keys = self.update.version.number;
+        self.changes.insert(key.clone(), Entry { at: self.update.keys, key, value });
     }
 
     pub(super) const fn refute(&mut self) {
-        self.claim.version.number += 1;
+        self.update.version.number += 1;
     }
 
     /// Drops the oldest tombstone, and writes the values before it again.
@@ -81,13 +84,13 @@ impl State {
 
     /// The response to a request, if this state has later changes. It has at most `count` of them.
     pub(super) fn page(&self, after: u64, count: usize) -> Option<Body> {
-        if after >= self.claim.keys {
+        if after >= self.update.keys {
             return None;
         }
 
         let after = after.max(self.watermark);
         let mut entries = self.changes_after(after);
-        let mut upto = self.claim.keys;
+        let mut upto = self.update.keys;
         if entries.len() > count {
             entries.truncate(count);
             upto = entries[count - 1].at;

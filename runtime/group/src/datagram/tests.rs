@@ -1,5 +1,8 @@
 use quickcheck::quickcheck;
-use quorate_gossip::{Body, Claim, Errand, Message, Status, Version};
+use quorate_gossip::{
+    Message,
+    message::{Body, BroadcastId, Incarnation, Status, Update},
+};
 use quorate_machine::NodeId;
 
 use super::{
@@ -22,10 +25,10 @@ fn encrypting() -> Keyring {
     Keyring::new(&config("secret").encrypt(KEY))
 }
 
-fn claim(node: u64, address: &'static str) -> Claim {
-    Claim {
+fn update(node: u64, address: &'static str) -> Update {
+    Update {
         node: NodeId(node),
-        version: Version { number: 3, life: 77 },
+        version: Incarnation { number: 3, life: 77 },
         status: Status::Up,
         by: NodeId(0),
         keys: 2,
@@ -35,10 +38,10 @@ fn claim(node: u64, address: &'static str) -> Claim {
 
 fn message() -> Message {
     Message {
-        sender: claim(300, "192.0.2.7:9301"),
+        sender: update(300, "192.0.2.7:9301"),
         sum: 5,
         body: Body::Ping(9),
-        claims: vec![claim(2, "[2001:db8::2]:9302")],
+        updates: vec![update(2, "[2001:db8::2]:9302")],
     }
 }
 
@@ -133,15 +136,16 @@ fn each_kind_of_invalid_datagram_has_its_own_reason() {
     assert_eq!(keyring.open(&datagram[..datagram.len() - 1]), Err(DropReason::Tag));
     assert_eq!(keyring.open(&signed(PLAINTEXT, b"nonsense")), Err(DropReason::Message));
 
-    let by_name = Message { claims: vec![claim(2, "node2.example:9302")], ..message() };
+    let by_name = Message { updates: vec![update(2, "node2.example:9302")], ..message() };
     let opened = keyring.open(&sealed(&keyring, &by_name));
     assert_eq!(opened, Err(DropReason::Message), "a datagram must not cause a DNS lookup");
 }
 
 #[test]
 fn messages_have_the_same_limit_in_both_formats() {
-    let errand = Errand { origin: NodeId(1), life: 1, number: 1, first: 0, last: 0 };
-    let tell = |bytes| Message { body: Body::Tell { errand, message: vec![0; bytes].into() }, ..message() };
+    let broadcast_id = BroadcastId { origin: NodeId(1), life: 1, number: 1, first: 0, last: 0 };
+    let tell =
+        |bytes| Message { body: Body::Tell { broadcast_id, message: vec![0; bytes].into() }, ..message() };
     let overhead = sealed(&plain(), &tell(1_000)).len() - 1_000;
     let largest = 1_400 - overhead;
 

@@ -5,7 +5,7 @@
 use std::{alloc::System, time::Duration};
 
 use quorate_bench::gossip::{Group, Member, Slowness, experiment, foca, kinship, quorate};
-use quorate_gossip::Claim;
+use quorate_gossip::message::Update;
 use stats_alloc::{INSTRUMENTED_SYSTEM, Region, StatsAlloc};
 
 #[global_allocator]
@@ -25,16 +25,16 @@ fn main() {
 fn memory() {
     println!("| members | quorate, bytes per member |\n|---:|---:|");
     for nodes in [100_u32, 1_000, 10_000] {
-        let claims: Vec<_> = (1..=u64::from(nodes)).map(|id| quorate::claim(&quorate::alone(id))).collect();
+        let updates: Vec<_> = (1..=u64::from(nodes)).map(|id| quorate::update(&quorate::alone(id))).collect();
         let mut node = quorate::alone(u64::from(nodes) + 1);
-        let received = claims.clone();
+        let received = updates.clone();
 
         let region = Region::new(ALLOCATOR);
-        quorate::receive_claims(&mut node, received);
+        quorate::receive_updates(&mut node, received);
         let change = region.change();
 
-        // The list of claims was allocated before the measurement, and is free now.
-        let freed = claims.capacity() * size_of::<Claim>();
+        // The list of updates was allocated before the measurement, and is free now.
+        let freed = updates.capacity() * size_of::<Update>();
         let bytes = (change.bytes_allocated + freed - change.bytes_deallocated) / nodes as usize;
         println!("| {nodes} | {bytes} |");
     }

@@ -6,7 +6,10 @@ use quorate_fuzz::{
     replication::{self, Operation},
     txn,
 };
-use quorate_gossip::{Body, Claim, Entry, Errand, Message, Status, Version};
+use quorate_gossip::{
+    Message,
+    message::{Body, BroadcastId, Entry, Incarnation, Status, Update},
+};
 use quorate_machine::{NodeId, Rng};
 use quorate_replication::store::Copies;
 use quorate_txn::commit::Vote;
@@ -46,23 +49,24 @@ pub(crate) fn gossip() -> Vec<Vec<u8>> {
     inputs.push(encoded(0, &burst));
 
     // Only a large group relays broadcasts through a tree.
-    let claims = (7..80).map(claim).collect();
-    let message = Message { sender: claim(6), sum: 0, body: Body::News, claims };
+    let updates = (7..80).map(update).collect();
+    let message = Message { sender: update(6), sum: 0, body: Body::News, updates };
     first.push(Turn::Forge { node: 0, from: 6, message });
     inputs.extend(scripts(&first, forged).into_iter().take(20));
     inputs
 }
 
-/// A message with random claims. Mutations rarely produce one, because it has many fields and names its sender.
+/// A message with random updates. Mutations rarely produce one, because it has many fields and names its sender.
 fn forge_gossip(rng: &mut Rng) -> Turn<Message, gossip::Action> {
     let from = 1 + below(rng, 7);
     let node = NodeId(from.into());
     let body = match rng.below(4) {
         0 => Body::Ping(1),
-        1 => Body::Compared { more: rng.below(2) == 0 },
+        1 => Body::Synced { more: rng.below(2) == 0 },
         2 => {
-            let errand = Errand { origin: node, life: 1, number: rng.below(70), first: 0, last: u64::MAX };
-            Body::Tell { errand, message: "m".into() }
+            let broadcast_id =
+                BroadcastId { origin: node, life: 1, number: rng.below(70), first: 0, last: u64::MAX };
+            Body::Tell { broadcast_id, message: "m".into() }
         }
         _ => {
             let at = 1 + rng.below(4);
@@ -72,17 +76,17 @@ fn forge_gossip(rng: &mut Rng) -> Turn<Message, gossip::Action> {
         }
     };
 
-    let sender = Claim { keys: rng.below(5), ..claim(from) };
-    let mut other = claim(1 + below(rng, 7));
+    let sender = Update { keys: rng.below(5), ..update(from) };
+    let mut other = update(1 + below(rng, 7));
     other.version.number = rng.draw() >> rng.below(64);
     other.status = [Status::Up, Status::Suspect, Status::Down, Status::Left][usize::from(below(rng, 4))];
-    Turn::Forge { node: below(rng, 2), from, message: Message { sender, sum: 0, body, claims: vec![other] } }
+    Turn::Forge { node: below(rng, 2), from, message: Message { sender, sum: 0, body, updates: vec![other] } }
 }
 
-fn claim(id: u8) -> Claim {
-    let version = Version { number: 1, life: 1 };
+fn update(id: u8) -> Update {
+    let version = Incarnation { number: 1, life: 1 };
     let address = vec![id].into();
-    Claim { node: NodeId(id.into()), version, status: Status::Up, by: NodeId(0), keys: 0, address }
+    Update { node: NodeId(id.into()), version, status: Status::Up, by: NodeId(0), keys: 0, address }
 }
 
 pub(crate) fn paxos() -> Vec<Vec<u8>> {

@@ -7,7 +7,7 @@ use std::{
 };
 
 use bytes::Bytes;
-use quorate_gossip::{Body, Command, Config, Event, Gossip, Message, Why};
+use quorate_gossip::{Command, Config, Event, Gossip, Message, Why, message::Body};
 use quorate_machine::{NodeId, Time};
 
 use crate::{
@@ -151,7 +151,7 @@ impl Demo for GossipDemo {
     fn view(&self, _: NodeId, gossip: &Gossip) -> NodeView {
         let role = if self.has_update(gossip) { "updated" } else { "peer" };
         // The members do not include the node itself.
-        let alive = 1 + gossip.members().count();
+        let alive = 1 + gossip.peers().count();
         let suspects = gossip.summary().suspects > 0;
         NodeView { alive: Some(alive), suspects, ..NodeView::new(role, format!("sees {alive} alive"), []) }
     }
@@ -159,11 +159,11 @@ impl Demo for GossipDemo {
     fn label(message: &Message) -> Label {
         match &message.body {
             Body::Ping(_) => Label::new(MessageKind::Request, "Probe (ping)."),
-            Body::Pong(_) => Label::new(MessageKind::Accept, "Probe acknowledged."),
-            Body::Relay { target, .. } => {
+            Body::Ack(_) => Label::new(MessageKind::Accept, "Probe acknowledged."),
+            Body::PingReq { target, .. } => {
                 Label::new(MessageKind::Request, format!("Request to probe {target} indirectly."))
             }
-            Body::Silent(_) => Label::new(MessageKind::Reject, "The indirect probe failed."),
+            Body::Nack(_) => Label::new(MessageKind::Reject, "The indirect probe failed."),
             Body::Want { node, .. } => {
                 Label::new(MessageKind::Request, format!("Request for the updates of {node}."))
             }

@@ -1,6 +1,6 @@
 //! Gossip.
 
-use quorate_gossip::{Builder, Command, Config, Event, Gossip};
+use quorate_gossip::{Command, Config, Event, Gossip};
 use quorate_machine::{Lab, NodeId};
 
 use super::{INTERVAL, NODES, Started, Trial, Workload, check, payload};
@@ -26,16 +26,15 @@ impl Workload for Cluster {
         trial.vary("message_bytes_max", &mut config.message_bytes_max);
         trial.vary("members_max", &mut config.members_max);
         trial.vary("state_bytes_max", &mut config.state_bytes_max);
-        let builder = Builder::from(config)
-            .fanout(trial.get("fanout").unwrap_or(3))
-            .indirect_probes(trial.get("indirect_probes").unwrap_or(3))
-            .suspicion_multiplier(trial.get("suspicion_multiplier").unwrap_or(4))
-            .tombstone_ttl(trial.get("tombstone_ttl").unwrap_or(10 * INTERVAL));
+        trial.vary("fanout", &mut config.fanout);
+        trial.vary("indirect_probes", &mut config.indirect_probes);
+        trial.vary("suspicion_multiplier", &mut config.suspicion_multiplier);
+        config.tombstone_ttl = Some(trial.get("tombstone_ttl").unwrap_or(10 * INTERVAL));
 
         lab.resolve(
             |event| if let Event::Contact { id, .. } = event { Some((*id, SEED_NODE)) } else { None },
         );
-        lab.start_with(id, |(), seed, now| builder.start(seed, now))?;
+        lab.start(id, config)?;
         Ok(())
     }
 

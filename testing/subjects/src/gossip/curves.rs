@@ -2,7 +2,10 @@
 
 use core::time::Duration;
 
-use quorate_gossip::{Body, Claim, Command, Config, Event, Gossip, Message, Status, Why};
+use quorate_gossip::{
+    Command, Config, Event, Gossip, Message, Why,
+    message::{Body, Status, Update},
+};
 use quorate_machine::{Chance, Durable, Input, Machine, NodeId, OutboxOf, Seed, Tag, Time};
 use quorate_sim::{Around, Crowd};
 
@@ -83,13 +86,13 @@ fn group(nodes: u32, seed: u64) -> Vec<Gossip> {
             .expect("a good configuration")
     });
     let mut members: Vec<_> = members.collect();
-    let claims: Vec<_> = members.iter().map(claim).collect();
+    let updates: Vec<_> = members.iter().map(update).collect();
 
     for (nth, member) in members.iter_mut().enumerate() {
-        // Each member receives the claims of all, in a message from any other member.
-        let sender = if nth == 0 { claims[1].clone() } else { claims[0].clone() };
+        // Each member receives the updates of all, in a message from any other member.
+        let sender = if nth == 0 { updates[1].clone() } else { updates[0].clone() };
         let message =
-            Message { sum: 0, body: Body::Compared { more: false }, claims: claims.clone(), sender };
+            Message { sum: 0, body: Body::Synced { more: false }, updates: updates.clone(), sender };
         let input = Input::Receive { from: message.sender.node, message };
         member.step(Time::ZERO, input, &mut OutboxOf::<Gossip>::new());
     }
@@ -97,13 +100,13 @@ fn group(nodes: u32, seed: u64) -> Vec<Gossip> {
     members
 }
 
-/// The member's claim that it is up.
-fn claim(member: &Gossip) -> Claim {
+/// The member's update that it is up.
+fn update(member: &Gossip) -> Update {
     let summary = member.summary();
     let node = summary.id;
     let version = summary.version;
     let status = Status::Up;
-    Claim { node, version, status, by: NodeId(0), keys: 0, address: "10.0.0.1:7000".into() }
+    Update { node, version, status, by: NodeId(0), keys: 0, address: "10.0.0.1:7000".into() }
 }
 
 /// Runs until `is_done` holds, and returns the time since `start`.

@@ -3,7 +3,7 @@ use std::collections::BTreeSet;
 
 use bytes::Bytes;
 use litemap::LiteMap;
-use quorate_gossip::{Body, Event, Gossip, Refusal, Why};
+use quorate_gossip::{Event, Gossip, Refusal, Why, message::Body};
 use quorate_machine::{Effect, InputOf, NodeId, Tag};
 use quorate_sim::{Invariant, Marks, NetworkPlan, Plan, Step, StepKind, Subject, View};
 
@@ -116,7 +116,7 @@ impl Invariant<Group> for Broadcasts {
         let Some(node) = view.node(step.node) else { return Ok(()) };
         let Some(gossip) = node.machine().map(Driven::gossip) else { return Ok(()) };
         if let StepKind::Submit(tag) = step.kind {
-            self.due.insert((step.node, tag), gossip.members().map(|member| member.id).collect());
+            self.due.insert((step.node, tag), gossip.peers().map(|member| member.id).collect());
         }
 
         for event in events(step) {
@@ -205,13 +205,13 @@ impl Invariant<Group> for Agreement {
         // If all seed nodes have left or failed, a node that starts cannot find the others.
         let can_join = seed_nodes(view.plan()).any(|contact| core().any(|(id, _)| *id == contact));
         for (id, gossip) in core() {
-            if let Some(stale) = gossip.members().find(|member| !running.contains_key(&member.id)) {
+            if let Some(stale) = gossip.peers().find(|member| !running.contains_key(&member.id)) {
                 return Err(format!("{id} takes {} for up", stale.id));
             }
             for (other, peer) in core().filter(|(other, _)| *other != id) {
                 // A `life` identifies one process of a member, so this finds only the current one.
                 let life = peer.summary().version.life;
-                let known = gossip.members().find(|member| member.id == *other && member.life == life);
+                let known = gossip.peers().find(|member| member.id == *other && member.life == life);
                 if known.is_none() && !can_join {
                     continue;
                 }

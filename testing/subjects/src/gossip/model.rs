@@ -27,7 +27,7 @@ mod rivals;
 mod suspicions;
 mod window;
 
-use quorate_gossip::{Body, Command, Config, Event, Gossip, Message, Refusal};
+use quorate_gossip::{Command, Config, Event, Gossip, Message, Refusal, message::Body};
 use quorate_machine::{Clock, Effect, Input, InputOf, NodeId, Tag, Time};
 
 use self::{
@@ -35,7 +35,7 @@ use self::{
     probes::Probes, reconnects::Reconnects, relays::Relays, rivals::Rivals, suspicions::Suspicions,
 };
 pub(super) use self::{members::CONFIRMING_GROUP_MIN, suspicions::suspicion_max};
-use super::Settings;
+use super::suspicion_min;
 
 /// The result of a check. An error describes the violation.
 type Check = Result<(), String>;
@@ -94,9 +94,9 @@ pub(super) struct Model {
 
 impl Model {
     /// The model of a process that has just started with the process id `life`.
-    pub(super) fn new(settings: Settings, life: u32, now: Time) -> Self {
-        let suspicion_min = settings.suspicion_min();
-        let Settings { config, tombstone_ttl, .. } = settings;
+    pub(super) fn new(config: Config, life: u32, now: Time) -> Self {
+        let suspicion_min = suspicion_min(&config);
+        let tombstone_ttl = config.tombstone_ttl;
 
         Self {
             clock: Clock::starting(now),
@@ -227,8 +227,8 @@ impl Model {
             }
 
             let mut max = self.config.message_bytes_max;
-            if let Body::Tell { errand, .. } = message.body {
-                let origin = self.members.row(errand.origin).unwrap_or(&message.sender);
+            if let Body::Tell { broadcast_id, .. } = message.body {
+                let origin = self.members.row(broadcast_id.origin).unwrap_or(&message.sender);
                 max += message.sender.address.len().saturating_sub(origin.address.len());
             }
             let bytes = postcard::to_vec(message).map_err(|error| error.to_string())?.len();

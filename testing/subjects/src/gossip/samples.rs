@@ -4,27 +4,30 @@ use core::time::Duration;
 
 use bytes::Bytes;
 use quickcheck::{Arbitrary, Gen};
-use quorate_gossip::{Body, Claim, Command, Config, Entry, Errand, Gossip, Message, Status, Version};
+use quorate_gossip::{
+    Command, Config, Gossip, Message,
+    message::{Body, BroadcastId, Entry, Incarnation, Status, Update},
+};
 use quorate_machine::{NodeId, Rng};
 use quorate_sim::{
     Plan, Subject,
     laws::{Encoded, Golden, Scripted, below, near, some_node},
 };
 
-use super::{Driven, Group, Settings};
+use super::{Driven, Group};
 use crate::properties::{SettingsGenerator, encode, survives_encoding, variants_of};
 
 impl Scripted for Group {
     fn message(&self, g: &mut Gen, near: &Driven) -> Message {
         let gossip = near.gossip();
-        let mut sender = random_claim(g, gossip);
+        let mut sender = random_update(g, gossip);
         if below(g, 4) > 0 {
             // The sender is usually up.
             sender.status = Status::Up;
             sender.by = NodeId(0);
         }
-        let claims = (0..below(g, 6)).map(|_| random_claim(g, gossip)).collect();
-        Message { sender, sum: random_sum(g, gossip), body: random_body(g, gossip), claims }
+        let updates = (0..below(g, 6)).map(|_| random_update(g, gossip)).collect();
+        Message { sender, sum: random_sum(g, gossip), body: random_body(g, gossip), updates }
     }
 
     fn plausible_command(&self, g: &mut Gen, _: &Driven) -> Command {
@@ -39,19 +42,19 @@ impl Scripted for Group {
         250
     }
 
-    fn bad_configs(&self, id: NodeId) -> Vec<Settings> {
-        let with = variants_of(Settings::from(Config::new(id, "1")));
+    fn bad_configs(&self, id: NodeId) -> Vec<Config> {
+        let with = variants_of(Config::new(id, "1"));
         vec![
-            with(|settings| settings.config.id = NodeId(u64::MAX)),
-            with(|settings| settings.config.address = vec![0; 261].into()),
-            with(|settings| settings.config.probe_every = Duration::ZERO),
-            with(|settings| settings.config.probe_timeout = Duration::ZERO),
-            with(|settings| settings.config.probe_timeout = settings.config.probe_every),
-            with(|settings| settings.config.gossip_every = Duration::ZERO),
-            with(|settings| settings.config.heal_every = Duration::ZERO),
-            with(|settings| settings.config.forget_after = Duration::ZERO),
-            with(|settings| settings.config.message_bytes_max = 1_099),
-            with(|settings| settings.config.members_max = 0),
+            with(|settings| settings.id = NodeId(u64::MAX)),
+            with(|settings| settings.address = vec![0; 261].into()),
+            with(|settings| settings.probe_every = Duration::ZERO),
+            with(|settings| settings.probe_timeout = Duration::ZERO),
+            with(|settings| settings.probe_timeout = settings.probe_every),
+            with(|settings| settings.gossip_every = Duration::ZERO),
+            with(|settings| settings.heal_every = Duration::ZERO),
+            with(|settings| settings.forget_after = Duration::ZERO),
+            with(|settings| settings.message_bytes_max = 1_099),
+            with(|settings| settings.members_max = 0),
             with(|settings| settings.fanout = 0),
             with(|settings| settings.fanout = 65),
             with(|settings| settings.indirect_probes = 65),
@@ -61,7 +64,7 @@ impl Scripted for Group {
         ]
     }
 
-    fn some_config(&self, g: &mut Gen, id: NodeId, _: &Plan) -> Option<Settings> {
+    fn some_config(&self, g: &mut Gen, id: NodeId, _: &Plan) -> Option<Config> {
         let mut settings = SettingsGenerator::new(g);
         let config = Config {
             probe_every: settings.millis(100),
@@ -80,13 +83,12 @@ impl Scripted for Group {
         let suspicion_multiplier = u32::try_from(settings.number(4)).unwrap_or(u32::MAX);
         let ttl = settings.millis(50);
         let tombstone_ttl = bool::arbitrary(g).then_some(ttl);
-        Some(Settings { config, fanout, indirect_probes, suspicion_multiplier, tombstone_ttl })
+        Some(Config { fanout, indirect_probes, suspicion_multiplier, tombstone_ttl, ..config })
     }
 
     /// A generous estimate for the member table with its suspicions and keys, the contacts, and the
     /// broadcasts in progress.
-    fn state_bytes_max(&self, settings: &Settings) -> Option<usize> {
-        let config = &settings.config;
+    fn state_bytes_max(&self, config: &Config) -> Option<usize> {
         let member = 600 + 3 * config.state_bytes_max;
         let broadcasts = 4_200 * (config.message_bytes_max + 300);
         Some(20_000 + config.members_max * member + broadcasts)
@@ -94,10 +96,10 @@ impl Scripted for Group {
 
     fn golden(&self) -> Option<Golden> {
         let node = NodeId(300);
-        let version = Version { number: 5, life: 70_000 };
-        let claim =
-            |node, status| Claim { node, version, status, by: NodeId(2), keys: 4, address: "b:1".into() };
-        let errand = Errand { origin: node, life: 70_000, number: 9, first: 1, last: u64::MAX };
+        let version = Incarnation { number: 5, life: 70_000 };
+        let update =
+            |node, status| Update { node, version, status, by: NodeId(2), keys: 4, address: "b:1".into() };
+        let broadcast_id = BroadcastId { origin: node, life: 70_000, number: 9, first: 1, last: u64::MAX };
         let entries = vec![
             Entry { at: 3, key: "a".into(), value: Some("b".into()) },
             Entry { at: 4, key: "c".into(), value: None },
@@ -106,22 +108,23 @@ impl Scripted for Group {
         let bodies = [
             ("news", Body::News),
             ("ping", Body::Ping(300)),
-            ("pong", Body::Pong(300)),
-            ("relay", Body::Relay { number: 300, target: NodeId(3) }),
-            ("silent", Body::Silent(300)),
-            ("compare", Body::Compare(vec![1, 300])),
-            ("compared", Body::Compared { more: true }),
+            ("pong", Body::Ack(300)),
+            ("relay", Body::PingReq { number: 300, target: NodeId(3) }),
+            ("silent", Body::Nack(300)),
+            ("compare", Body::Sync(vec![1, 300])),
+            ("compared", Body::Synced { more: true }),
             ("want", Body::Want { node, after: 3 }),
             ("keys", Body::Keys { node, life: 70_000, after: 2, upto: 4, entries }),
-            ("tell", Body::Tell { errand, message: "hello".into() }),
-            ("told", Body::Told(errand)),
+            ("tell", Body::Tell { broadcast_id, message: "hello".into() }),
+            ("told", Body::Told(broadcast_id)),
         ];
-        let claims: Vec<_> =
-            [Status::Suspect, Status::Down, Status::Left].map(|status| claim(NodeId(3), status)).into();
+        let updates: Vec<_> =
+            [Status::Suspect, Status::Down, Status::Left].map(|status| update(NodeId(3), status)).into();
 
         let mut golden = Golden::in_file("tests/golden/messages.hex");
         for (kind, body) in bodies {
-            let message = Message { sender: claim(node, Status::Up), sum: 77, body, claims: claims.clone() };
+            let message =
+                Message { sender: update(node, Status::Up), sum: 77, body, updates: updates.clone() };
             golden = golden.sample(kind, encode(&message));
         }
         Some(golden)
@@ -152,17 +155,17 @@ fn random_address(g: &mut Gen) -> Bytes {
     format!("{number:0width$}").into()
 }
 
-/// A claim about the status of any node. The property tests choose the sender, so it may be about the sender.
-fn random_claim(g: &mut Gen, gossip: &Gossip) -> Claim {
+/// An update about the status of any node. The property tests choose the sender, so it may be about the sender.
+fn random_update(g: &mut Gen, gossip: &Gossip) -> Update {
     let node = if below(g, 8) == 0 { NodeId(u64::arbitrary(g)) } else { some_node(g, 5) };
-    let known = gossip.members().find(|member| member.id == node).map(|member| member.life);
+    let known = gossip.peers().find(|member| member.id == node).map(|member| member.life);
     let own = gossip.summary().version;
     let life = if node == gossip.summary().id { own.life } else { known.unwrap_or(UNKNOWN_LIFE) };
     let life = if below(g, 8) == 0 { u32::arbitrary(g) } else { life };
-    let version = Version { number: near(g, own.number), life };
+    let version = Incarnation { number: near(g, own.number), life };
     let status = [Status::Up, Status::Up, Status::Suspect, Status::Down, Status::Left];
     let status = g.choose(&status).copied().unwrap_or(Status::Up);
-    Claim { node, version, status, by: some_node(g, 5), keys: below(g, 4), address: random_address(g) }
+    Update { node, version, status, by: some_node(g, 5), keys: below(g, 4), address: random_address(g) }
 }
 
 /// A checksum of a member table, which equals the node's own in half of all cases.
@@ -173,26 +176,27 @@ fn random_sum(g: &mut Gen, gossip: &Gossip) -> u64 {
 fn random_body(g: &mut Gen, gossip: &Gossip) -> Body {
     let number = below(g, 20);
     let node = some_node(g, 5);
-    let life = gossip.members().find(|member| member.id == node).map_or(UNKNOWN_LIFE, |member| member.life);
-    let errand = Errand { origin: node, life, number, first: u64::arbitrary(g), last: u64::arbitrary(g) };
+    let life = gossip.peers().find(|member| member.id == node).map_or(UNKNOWN_LIFE, |member| member.life);
+    let broadcast_id =
+        BroadcastId { origin: node, life, number, first: u64::arbitrary(g), last: u64::arbitrary(g) };
 
     match below(g, 14) {
         0 | 1 => Body::Ping(number),
-        2 | 3 => Body::Pong(number),
-        4 => Body::Relay { number, target: node },
-        5 => Body::Silent(number),
+        2 | 3 => Body::Ack(number),
+        4 => Body::PingReq { number, target: node },
+        5 => Body::Nack(number),
         6 => {
             let sums = if below(g, 3) == 0 { 0 } else { 64 };
-            Body::Compare((0..sums).collect())
+            Body::Sync((0..sums).collect())
         }
-        7 => Body::Compared { more: bool::arbitrary(g) },
+        7 => Body::Synced { more: bool::arbitrary(g) },
         8 => Body::Want { node, after: number },
         9 | 10 => {
             let entries = (0..below(g, 4)).map(|at| random_entry(g, number + at)).collect();
             Body::Keys { node, life, after: below(g, 5), upto: number + 3, entries }
         }
-        11 | 12 => Body::Tell { errand, message: number.to_string().into() },
-        _ => Body::Told(errand),
+        11 | 12 => Body::Tell { broadcast_id, message: number.to_string().into() },
+        _ => Body::Told(broadcast_id),
     }
 }
 

@@ -50,7 +50,7 @@ fn start() -> Net<Gossip> {
         net.submit(node, Command::Join(vec!["0".into()]));
     }
     net.run(ms(15_000));
-    assert!(net.hosts[0].machine.members().count() >= 4, "the members have not joined");
+    assert!(net.hosts[0].machine.peers().count() >= 4, "the members have not joined");
 
     net.hosts[4].is_down = true;
     net

@@ -4,7 +4,10 @@ use core::ops::RangeInclusive;
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
-use quorate_gossip::{Body, Config, Errand, Event};
+use quorate_gossip::{
+    Config, Event,
+    message::{Body, BroadcastId},
+};
 use quorate_machine::{NodeId, Tag, Time};
 
 use super::{
@@ -17,7 +20,7 @@ const RELAYED_MAX: usize = 4_096;
 /// Of how many processes with one id a member deduplicates the broadcasts.
 const PROCESSES_MAX: usize = 2;
 
-/// The position of an id in the ranges of an [`Errand`]. It is part of the wire format.
+/// The position of an id in the ranges of an [`BroadcastId`]. It is part of the wire format.
 const fn position(id: NodeId) -> u64 {
     let mixed = (id.0 ^ (id.0 >> 32)).wrapping_mul(0x9e37_79b9_7f4a_7c15);
     let mixed = (mixed ^ (mixed >> 29)).wrapping_mul(0xd6e8_feb8_6659_fd93);
@@ -25,12 +28,12 @@ const fn position(id: NodeId) -> u64 {
 }
 
 /// The same broadcast for all members.
-const fn whole(errand: Errand) -> Errand {
-    Errand { first: 0, last: u64::MAX, ..errand }
+const fn whole(broadcast_id: BroadcastId) -> BroadcastId {
+    BroadcastId { first: 0, last: u64::MAX, ..broadcast_id }
 }
 
-fn is_origin_up(errand: Errand, members: &Members) -> bool {
-    members.live(errand.origin).is_some_and(|row| row.version.life == errand.life)
+fn is_origin_up(broadcast_id: BroadcastId, members: &Members) -> bool {
+    members.live(broadcast_id.origin).is_some_and(|row| row.version.life == broadcast_id.life)
 }
 
 #[derive(Clone, Debug, Default)]
@@ -45,15 +48,15 @@ struct Broadcast {
 #[derive(Clone, Debug)]
 pub(super) struct Broadcasts {
     /// The latest broadcast of this process.
-    latest: Errand,
-    open: BTreeMap<Tag, Errand>,
+    latest: BroadcastId,
+    open: BTreeMap<Tag, BroadcastId>,
     window: Window,
     /// All broadcasts that the process has seen, by their [`whole`] range.
-    seen: BTreeMap<Errand, Broadcast>,
+    seen: BTreeMap<BroadcastId, Broadcast>,
     /// The ranges that it was asked to serve, each with [`Members::admissions`] at the first request.
-    requested: BTreeMap<Errand, u64>,
+    requested: BTreeMap<BroadcastId, u64>,
     /// The node that has last asked for each range. An earlier one may have given up.
-    requesters: BTreeMap<Errand, NodeId>,
+    requesters: BTreeMap<BroadcastId, NodeId>,
     /// The numbers that it has delivered, by origin and process id.
     delivered: BTreeMap<NodeId, BTreeMap<u32, BTreeSet<u64>>>,
 }
@@ -61,7 +64,7 @@ pub(super) struct Broadcasts {
 impl Broadcasts {
     pub(super) fn new(config: &Config, life: u32) -> Self {
         Self {
-            latest: Errand { origin: config.id, life, number: 0, first: 0, last: u64::MAX },
+            latest: BroadcastId { origin: config.id, life, number: 0, first: 0, last: u64::MAX },
             open: BTreeMap::new(),
             window: Window::new(config.probe_every),
             seen: BTreeMap::new(),
@@ -96,9 +99,11 @@ impl Broadcasts {
 
     /// Checks the completion of a command. A process that has stopped abandons its broadcasts.
     pub(super) fn end(&mut self, now: Time, tag: Tag, has_stopped: bool, members: &Members) -> Check {
-        let Some(errand) = self.open.remove(&tag) else { return Err(format!("{tag:?} is no open command")) };
-        self.window.end(now, errand.number);
-        if has_stopped { Ok(()) } else { self.check_ack(errand, members) }
+        let Some(broadcast_id) = self.open.remove(&tag) else {
+            return Err(format!("{tag:?} is no open command"));
+        };
+        self.window.end(now, broadcast_id.number);
+        if has_stopped { Ok(()) } else { self.check_ack(broadcast_id, members) }
     }
 
     pub(super) fn on_step(&mut self, step: &Step<'_>, members: &Members) -> Check {
@@ -108,18 +113,21 @@ impl Broadcasts {
 
         let body = step.received().map(|message| &message.body);
         match body {
-            Some(Body::Tell { errand, message }) if errand.first <= errand.last => {
+            Some(Body::Tell { broadcast_id, message }) if broadcast_id.first <= broadcast_id.last => {
                 let is_reported =
                     step.events().any(|event| matches!(event, Event::Told { .. } | Event::Replaced { .. }));
-                ensure!(is_reported || !self.is_due(step, *errand, members), "it ignores a new broadcast");
-                self.on_request(*errand, message, members);
+                ensure!(
+                    is_reported || !self.is_due(step, *broadcast_id, members),
+                    "it ignores a new broadcast"
+                );
+                self.on_request(*broadcast_id, message, members);
                 if let Some(sender) = step.received().and_then(|received| members.row(received.sender.node)) {
-                    self.requesters.insert(*errand, sender.node);
+                    self.requesters.insert(*broadcast_id, sender.node);
                 }
             }
-            Some(Body::Told(errand)) => {
-                if let Some(broadcast) = self.seen.get_mut(&whole(*errand)) {
-                    broadcast.acked.push(errand.first..=errand.last);
+            Some(Body::Told(broadcast_id)) => {
+                if let Some(broadcast) = self.seen.get_mut(&whole(*broadcast_id)) {
+                    broadcast.acked.push(broadcast_id.first..=broadcast_id.last);
                 }
             }
             _ => {}
@@ -127,24 +135,27 @@ impl Broadcasts {
 
         for event in step.events() {
             let Event::Told { from, message: delivered } = event else { continue };
-            let Some(Body::Tell { errand, message }) = body else {
+            let Some(Body::Tell { broadcast_id, message }) = body else {
                 return Err("it invents a broadcast".into());
             };
-            ensure!(*from == errand.origin && delivered == message, "it changes the origin or the message");
-            self.on_delivery(*errand, members)?;
+            ensure!(
+                *from == broadcast_id.origin && delivered == message,
+                "it changes the origin or the message"
+            );
+            self.on_delivery(*broadcast_id, members)?;
         }
 
         for (to, sent) in step.sent() {
             match &sent.body {
-                Body::Tell { errand, message } => {
-                    let known = self.seen.get(&whole(*errand)).map(|broadcast| &broadcast.message);
+                Body::Tell { broadcast_id, message } => {
+                    let known = self.seen.get(&whole(*broadcast_id)).map(|broadcast| &broadcast.message);
                     ensure!(known == Some(message), "it sends another message than {known:?}");
                 }
-                Body::Told(errand) => {
-                    self.check_ack(*errand, members)?;
+                Body::Told(broadcast_id) => {
+                    self.check_ack(*broadcast_id, members)?;
                     ensure!(
-                        self.requesters.get(errand) == Some(&to),
-                        "{to} was not the last to ask for {errand:?}"
+                        self.requesters.get(broadcast_id) == Some(&to),
+                        "{to} was not the last to ask for {broadcast_id:?}"
                     );
                 }
                 _ => {}
@@ -154,57 +165,64 @@ impl Broadcasts {
     }
 
     /// Whether the process must deliver a broadcast that it has just received.
-    fn is_due(&self, step: &Step<'_>, errand: Errand, members: &Members) -> bool {
+    fn is_due(&self, step: &Step<'_>, broadcast_id: BroadcastId, members: &Members) -> bool {
         let knows_sender = step.received().is_some_and(|message| members.row(message.sender.node).is_some());
-        let may_be_in_flight = self.requested.contains_key(&errand) || self.requested.len() >= RELAYED_MAX;
-        if !knows_sender || !is_origin_up(errand, members) || may_be_in_flight {
+        let may_be_in_flight =
+            self.requested.contains_key(&broadcast_id) || self.requested.len() >= RELAYED_MAX;
+        if !knows_sender || !is_origin_up(broadcast_id, members) || may_be_in_flight {
             return false;
         }
 
-        let processes = self.delivered.get(&errand.origin);
-        let Some(numbers) = processes.and_then(|processes| processes.get(&errand.life)) else { return true };
-        let is_too_old = numbers.last().is_some_and(|newest| *newest > errand.number + WINDOW);
-        !is_too_old && !numbers.contains(&errand.number)
+        let processes = self.delivered.get(&broadcast_id.origin);
+        let Some(numbers) = processes.and_then(|processes| processes.get(&broadcast_id.life)) else {
+            return true;
+        };
+        let is_too_old = numbers.last().is_some_and(|newest| *newest > broadcast_id.number + WINDOW);
+        !is_too_old && !numbers.contains(&broadcast_id.number)
     }
 
-    fn on_request(&mut self, errand: Errand, message: &Bytes, members: &Members) {
-        self.requested.entry(errand).or_insert(members.admissions());
+    fn on_request(&mut self, broadcast_id: BroadcastId, message: &Bytes, members: &Members) {
+        self.requested.entry(broadcast_id).or_insert(members.admissions());
 
-        let numbers = self.delivered.get(&errand.origin).and_then(|processes| processes.get(&errand.life));
+        let numbers =
+            self.delivered.get(&broadcast_id.origin).and_then(|processes| processes.get(&broadcast_id.life));
         let newest = numbers.and_then(BTreeSet::last).copied().unwrap_or(0);
-        let broadcast = self.seen.entry(whole(errand)).or_default();
+        let broadcast = self.seen.entry(whole(broadcast_id)).or_default();
         broadcast.message.clone_from(message);
-        broadcast.is_settled |= newest > errand.number + WINDOW;
+        broadcast.is_settled |= newest > broadcast_id.number + WINDOW;
     }
 
-    fn on_delivery(&mut self, errand: Errand, members: &Members) -> Check {
-        ensure!(is_origin_up(errand, members), "it delivers a broadcast of a process that is not up");
+    fn on_delivery(&mut self, broadcast_id: BroadcastId, members: &Members) -> Check {
+        ensure!(is_origin_up(broadcast_id, members), "it delivers a broadcast of a process that is not up");
 
-        let processes = self.delivered.entry(errand.origin).or_default();
-        let is_new = processes.entry(errand.life).or_default().insert(errand.number);
+        let processes = self.delivered.entry(broadcast_id.origin).or_default();
+        let is_new = processes.entry(broadcast_id.life).or_default().insert(broadcast_id.number);
         ensure!(is_new || processes.len() > PROCESSES_MAX, "it delivers a broadcast twice");
-        self.seen.entry(whole(errand)).or_default().is_settled = true;
+        self.seen.entry(whole(broadcast_id)).or_default().is_settled = true;
         Ok(())
     }
 
     /// The process has the message, and an acknowledgement for each member of the range that was up throughout.
-    fn check_ack(&self, errand: Errand, members: &Members) -> Check {
-        let Some(&admissions) = self.requested.get(&errand) else {
-            return Err(format!("it acknowledges {errand:?} without a request"));
+    fn check_ack(&self, broadcast_id: BroadcastId, members: &Members) -> Check {
+        let Some(&admissions) = self.requested.get(&broadcast_id) else {
+            return Err(format!("it acknowledges {broadcast_id:?} without a request"));
         };
-        let broadcast = &self.seen[&whole(errand)];
-        ensure!(broadcast.is_settled, "it acknowledges {errand:?} without delivering it");
+        let broadcast = &self.seen[&whole(broadcast_id)];
+        ensure!(broadcast.is_settled, "it acknowledges {broadcast_id:?} without delivering it");
 
         let is_acked = |at: u64| broadcast.acked.iter().any(|range| range.contains(&at));
-        if errand.first == errand.last {
-            let is_own = errand.first == position(self.latest.origin);
-            ensure!(is_own || is_acked(errand.first), "it acknowledges {errand:?} for another node");
+        if broadcast_id.first == broadcast_id.last {
+            let is_own = broadcast_id.first == position(self.latest.origin);
+            ensure!(
+                is_own || is_acked(broadcast_id.first),
+                "it acknowledges {broadcast_id:?} for another node"
+            );
             return Ok(());
         }
 
         for id in members.up_since(admissions) {
-            let is_due = (errand.first..=errand.last).contains(&position(id));
-            ensure!(!is_due || is_acked(position(id)), "it acknowledges {errand:?}, but {id} has not");
+            let is_due = (broadcast_id.first..=broadcast_id.last).contains(&position(id));
+            ensure!(!is_due || is_acked(position(id)), "it acknowledges {broadcast_id:?}, but {id} has not");
         }
         Ok(())
     }

@@ -3,7 +3,7 @@
 use core::time::Duration;
 use std::collections::BTreeMap;
 
-use quorate_gossip::{Body, Event};
+use quorate_gossip::{Event, message::Body};
 use quorate_machine::{NodeId, Time};
 
 use super::{Check, Members, Step};
@@ -57,7 +57,7 @@ impl Fetches {
 
     /// Starts the timeout if keys of this member are missing, and ends it otherwise.
     fn expect_request(&mut self, now: Time, id: NodeId, members: &Members) {
-        let announced = members.live(id).map_or(0, |claim| claim.keys);
+        let announced = members.live(id).map_or(0, |update| update.keys);
         let received = self.received.get(&id).copied().unwrap_or(0);
         if announced > received {
             self.due.entry(id).or_insert(now + self.timeout);

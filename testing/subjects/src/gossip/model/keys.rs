@@ -4,7 +4,7 @@ use core::time::Duration;
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use quorate_gossip::{Body, Command, Config, Event, Gossip, Message};
+use quorate_gossip::{Command, Config, Event, Gossip, Message, message::Body};
 use quorate_machine::{Input, NodeId, Time};
 
 use super::{Check, Members, Step};

@@ -1,10 +1,13 @@
-//! The member table: the newest claim about each node, and the events that must report its changes.
+//! The member table: the newest update about each node, and the events that must report its changes.
 
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use bytes::Bytes;
-use quorate_gossip::{Body, Claim, Config, Event, Gossip, Member, Status, Summary, Why};
+use quorate_gossip::{
+    Config, Event, Gossip, Member, Summary, Why,
+    message::{Body, Status, Update},
+};
 use quorate_machine::{NodeId, Time};
 
 use super::{Check, Step};
@@ -19,7 +22,7 @@ type Events<'a> = VecDeque<&'a Event>;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Source {
-    /// A recent claim: gossip, the sender's own, or one that a probe has verified.
+    /// A recent update: gossip, the sender's own, or one that a probe has verified.
     Update,
     /// A row of another member's table, which can be of any age.
     Table,
@@ -27,7 +30,7 @@ enum Source {
 
 #[derive(Clone, Debug)]
 struct Live {
-    claim: Claim,
+    update: Update,
     /// How many `Up` events preceded that of this member.
     admission: u64,
     /// When it got its version and status.
@@ -42,7 +45,7 @@ struct Live {
 
 #[derive(Clone, Debug)]
 struct Departed {
-    claim: Claim,
+    update: Update,
     since: Time,
 }
 
@@ -57,24 +60,24 @@ pub(super) struct Members {
     admissions: u64,
     suspects: usize,
     has_reported_full: bool,
-    /// The old and the new claim of each row that the current step has changed.
-    changes: Vec<Claim>,
+    /// The old and the new update of each row that the current step has changed.
+    changes: Vec<Update>,
     /// The nodes that the current step has forgotten.
     forgotten: Vec<NodeId>,
-    /// Whether the current step has applied a claim that an indirect probe has verified.
+    /// Whether the current step has applied an update that an indirect probe has verified.
     has_verified: bool,
 }
 
-fn member(claim: &Claim) -> Member {
-    Member { id: claim.node, address: claim.address.clone(), life: claim.version.life }
+fn member(update: &Update) -> Member {
+    Member { id: update.node, address: update.address.clone(), life: update.version.life }
 }
 
 /// The highest 64 ids are reserved, and no process reaches such a version.
-const fn is_valid(claim: &Claim) -> bool {
-    claim.node.0 <= u64::MAX - 64 && claim.version.number < 1 << 60 && claim.address.len() <= 260
+const fn is_valid(update: &Update) -> bool {
+    update.node.0 <= u64::MAX - 64 && update.version.number < 1 << 60 && update.address.len() <= 260
 }
 
-fn is_same_process(one: &Claim, other: &Claim) -> bool {
+fn is_same_process(one: &Update, other: &Update) -> bool {
     one.version.life == other.version.life && one.address == other.address
 }
 
@@ -101,26 +104,26 @@ impl Members {
         }
     }
 
-    /// The claim about a member that is up or suspect.
-    pub(super) fn live(&self, id: NodeId) -> Option<&Claim> {
-        Some(&self.live.get(&id)?.claim)
+    /// The update about a member that is up or suspect.
+    pub(super) fn live(&self, id: NodeId) -> Option<&Update> {
+        Some(&self.live.get(&id)?.update)
     }
 
-    /// The latest claim about a node that was up or suspect at some point of the current step.
-    pub(super) fn live_during_step(&self, id: NodeId) -> Option<&Claim> {
+    /// The latest update about a node that was up or suspect at some point of the current step.
+    pub(super) fn live_during_step(&self, id: NodeId) -> Option<&Update> {
         self.live(id)
-            .or_else(|| self.changes.iter().rfind(|claim| claim.node == id && claim.status.is_live()))
+            .or_else(|| self.changes.iter().rfind(|update| update.node == id && update.status.is_live()))
     }
 
-    /// The claim about a live or departed node.
-    pub(super) fn row(&self, id: NodeId) -> Option<&Claim> {
-        self.live(id).or_else(|| Some(&self.departed.get(&id)?.claim))
+    /// The update about a live or departed node.
+    pub(super) fn row(&self, id: NodeId) -> Option<&Update> {
+        self.live(id).or_else(|| Some(&self.departed.get(&id)?.update))
     }
 
     /// The addresses of the dead nodes, which may only be behind a partition.
     pub(super) fn lost_addresses(&self) -> impl Iterator<Item = &Bytes> {
-        let dead = self.departed.values().filter(|departed| departed.claim.status == Status::Down);
-        self.unlisted_dead.iter().chain(dead.map(|departed| &departed.claim.address))
+        let dead = self.departed.values().filter(|departed| departed.update.status == Status::Down);
+        self.unlisted_dead.iter().chain(dead.map(|departed| &departed.update.address))
     }
 
     pub(super) fn count(&self) -> usize {
@@ -129,8 +132,8 @@ impl Members {
 
     /// Each suspect, and when its suspicion began.
     pub(super) fn suspected_since(&self) -> impl Iterator<Item = (NodeId, Time)> {
-        let suspects = self.live.values().filter(|live| live.claim.status == Status::Suspect);
-        suspects.take(self.suspects).map(|live| (live.claim.node, live.since))
+        let suspects = self.live.values().filter(|live| live.update.status == Status::Suspect);
+        suspects.take(self.suspects).map(|live| (live.update.node, live.since))
     }
 
     /// The number of `Up` events so far.
@@ -140,11 +143,11 @@ impl Members {
 
     /// The members that have been up ever since [`admissions`](Self::admissions) had this value.
     pub(super) fn up_since(&self, admissions: u64) -> impl Iterator<Item = NodeId> {
-        self.live.values().filter(move |live| live.admission < admissions).map(|live| live.claim.node)
+        self.live.values().filter(move |live| live.admission < admissions).map(|live| live.update.node)
     }
 
     pub(super) fn changed(&self) -> impl Iterator<Item = NodeId> {
-        self.changes.iter().map(|claim| claim.node)
+        self.changes.iter().map(|update| update.node)
     }
 
     pub(super) fn forgotten(&self) -> &[NodeId] {
@@ -157,9 +160,9 @@ impl Members {
         self.row(sender).is_some() || self.has_verified
     }
 
-    /// Explains each membership event. `verified` is a claim whose indirect probe this step's message answers, and
+    /// Explains each membership event. `verified` is an update whose indirect probe this step's message answers, and
     /// `remembered` is the number of departed nodes that the process reports.
-    pub(super) fn on_step(&mut self, step: &Step<'_>, verified: Option<Claim>, remembered: usize) -> Check {
+    pub(super) fn on_step(&mut self, step: &Step<'_>, verified: Option<Update>, remembered: usize) -> Check {
         self.changes.clear();
         self.forgotten.clear();
         self.has_verified = false;
@@ -180,46 +183,45 @@ impl Members {
         Ok(())
     }
 
-    fn on_message(&mut self, step: &Step<'_>, verified: Option<Claim>, events: &mut Events<'_>) -> Check {
+    fn on_message(&mut self, step: &Step<'_>, verified: Option<Update>, events: &mut Events<'_>) -> Check {
         let Some(message) = step.received() else { return Ok(()) };
         if message.sender.node == self.config.id {
             return Ok(());
         }
 
         self.apply(step.now, &message.sender, Source::Update, events)?;
-        let source =
-            if matches!(message.body, Body::Compared { .. }) { Source::Table } else { Source::Update };
-        for claim in &message.claims {
-            if claim.node != self.config.id {
-                self.apply(step.now, claim, source, events)?;
+        let source = if matches!(message.body, Body::Synced { .. }) { Source::Table } else { Source::Update };
+        for update in &message.updates {
+            if update.node != self.config.id {
+                self.apply(step.now, update, source, events)?;
             } else if matches!(events.front(), Some(Event::Replaced { .. })) {
                 return Ok(());
             }
         }
 
         match verified {
-            Some(claim) if self.row(message.sender.node).is_some() => {
+            Some(update) if self.row(message.sender.node).is_some() => {
                 self.has_verified = true;
-                self.apply(step.now, &claim, Source::Update, events)
+                self.apply(step.now, &update, Source::Update, events)
             }
             _ => Ok(()),
         }
     }
 
-    fn apply(&mut self, now: Time, claim: &Claim, source: Source, events: &mut Events<'_>) -> Check {
-        if !is_valid(claim) {
+    fn apply(&mut self, now: Time, update: &Update, source: Source, events: &mut Events<'_>) -> Check {
+        if !is_valid(update) {
             return Ok(());
         }
 
-        if let Some(row) = self.row(claim.node) {
-            if (claim.version, claim.status) <= (row.version, row.status) {
-                self.note_suspicion(claim);
+        if let Some(row) = self.row(update.node) {
+            if (update.version, update.status) <= (row.version, row.status) {
+                self.note_suspicion(update);
                 return Ok(());
             }
-        } else if !claim.status.is_live() && source == Source::Table {
-            self.keep_address(claim);
+        } else if !update.status.is_live() && source == Source::Table {
+            self.keep_address(update);
             return Ok(()); // such departures would otherwise circulate forever
-        } else if !claim.status.is_live() && claim.address == self.config.address {
+        } else if !update.status.is_live() && update.address == self.config.address {
             return Ok(()); // the previous owner of its address
         } else if self.live.len() + 1 >= self.config.members_max {
             if !self.has_reported_full {
@@ -229,25 +231,25 @@ impl Members {
             return Ok(());
         }
 
-        let is_member = self.live(claim.node).is_some_and(|row| is_same_process(row, claim));
-        match claim.status {
-            Status::Down if is_member => self.on_verdict(now, claim, events),
+        let is_member = self.live(update.node).is_some_and(|row| is_same_process(row, update));
+        match update.status {
+            Status::Down if is_member => self.on_verdict(now, update, events),
             Status::Suspect if !is_member => Ok(()),
             // The process may choose to probe it first.
             Status::Up
-                if !is_member && source == Source::Table && !events.contains(&&Event::Up(member(claim))) =>
+                if !is_member && source == Source::Table && !events.contains(&&Event::Up(member(update))) =>
             {
                 Ok(())
             }
-            _ => self.replace(now, claim, events),
+            _ => self.replace(now, update, events),
         }
     }
 
     /// Another node's verdict makes a member a suspect. The process may also accept it immediately.
-    fn on_verdict(&mut self, now: Time, verdict: &Claim, events: &mut Events<'_>) -> Check {
-        let row = &self.live[&verdict.node].claim;
+    fn on_verdict(&mut self, now: Time, verdict: &Update, events: &mut Events<'_>) -> Check {
+        let row = &self.live[&verdict.node].update;
         if row.version != verdict.version || row.status != Status::Suspect {
-            self.replace(now, &Claim { status: Status::Suspect, ..verdict.clone() }, events)?;
+            self.replace(now, &Update { status: Status::Suspect, ..verdict.clone() }, events)?;
         }
         if let Some(live) = self.live.get_mut(&verdict.node) {
             live.declared_by.push(verdict.by);
@@ -264,16 +266,16 @@ impl Members {
     fn explain_verdicts(&mut self, now: Time, events: &mut Events<'_>) -> Check {
         while let Some(&&Event::Gone { id, why: Why::Silent { by } }) = events.front() {
             let Some(row) = self.live(id) else { break };
-            self.declare_dead(now, &Claim { status: Status::Down, by, ..row.clone() }, events)?;
+            self.declare_dead(now, &Update { status: Status::Down, by, ..row.clone() }, events)?;
         }
         Ok(())
     }
 
-    fn declare_dead(&mut self, now: Time, verdict: &Claim, events: &mut Events<'_>) -> Check {
-        let Claim { node, by, .. } = *verdict;
+    fn declare_dead(&mut self, now: Time, verdict: &Update, events: &mut Events<'_>) -> Check {
+        let Update { node, by, .. } = *verdict;
         let live = &self.live[&node];
         let has_ignored_ping = live.pinged_at.is_some_and(|at| now.since(at) >= self.config.probe_timeout);
-        ensure!(live.claim.status == Status::Suspect, "{node} is declared dead, but was no suspect");
+        ensure!(live.update.status == Status::Suspect, "{node} is declared dead, but was no suspect");
         ensure!(has_ignored_ping, "{node} is declared dead, but this version has ignored no ping");
 
         if !live.declared_by.contains(&by) {
@@ -286,11 +288,11 @@ impl Members {
         self.replace(now, verdict, events)
     }
 
-    fn note_suspicion(&mut self, claim: &Claim) {
-        let Some(live) = self.live.get_mut(&claim.node) else { return };
-        let is_current = claim.status == Status::Suspect && claim.version == live.claim.version;
-        if is_current && claim.by != self.config.id {
-            live.suspected_by.insert(claim.by);
+    fn note_suspicion(&mut self, update: &Update) {
+        let Some(live) = self.live.get_mut(&update.node) else { return };
+        let is_current = update.status == Status::Suspect && update.version == live.update.version;
+        if is_current && update.by != self.config.id {
+            live.suspected_by.insert(update.by);
         }
     }
 
@@ -309,41 +311,41 @@ impl Members {
     }
 
     /// Changes a row, and requires the events that report the change.
-    fn replace(&mut self, now: Time, claim: &Claim, events: &mut Events<'_>) -> Check {
-        let id = claim.node;
+    fn replace(&mut self, now: Time, update: &Update, events: &mut Events<'_>) -> Check {
+        let id = update.node;
         match self.row(id) {
             Some(old) => self.changes.push(old.clone()),
             None => self.make_space(),
         }
-        self.changes.push(claim.clone());
+        self.changes.push(update.clone());
 
         let mut admission = self.admissions;
         if let Some(old) = self.live.remove(&id) {
-            self.suspects -= usize::from(old.claim.status == Status::Suspect);
+            self.suspects -= usize::from(old.update.status == Status::Suspect);
             let gone = |why| Event::Gone { id, why };
-            match claim.status {
-                _ if !is_same_process(&old.claim, claim) => expect(events, &gone(Why::Restarted))?,
+            match update.status {
+                _ if !is_same_process(&old.update, update) => expect(events, &gone(Why::Restarted))?,
                 Status::Left => expect(events, &gone(Why::Left))?,
-                Status::Down => expect(events, &gone(Why::Silent { by: claim.by }))?,
+                Status::Down => expect(events, &gone(Why::Silent { by: update.by }))?,
                 Status::Up | Status::Suspect => admission = old.admission,
             }
         }
 
         let departed = self.departed.remove(&id);
-        if !claim.status.is_live() {
+        if !update.status.is_live() {
             let since = departed.map_or(now, |departed| departed.since);
-            self.departed.insert(id, Departed { claim: claim.clone(), since });
+            self.departed.insert(id, Departed { update: update.clone(), since });
             return Ok(());
         }
 
         if admission == self.admissions {
-            expect(events, &Event::Up(member(claim)))?;
+            expect(events, &Event::Up(member(update)))?;
             self.admissions += 1;
         }
-        self.suspects += usize::from(claim.status == Status::Suspect);
+        self.suspects += usize::from(update.status == Status::Suspect);
 
         let live = Live {
-            claim: claim.clone(),
+            update: update.clone(),
             admission,
             since: now,
             pinged_at: None,
@@ -351,7 +353,7 @@ impl Members {
             declared_by: Vec::new(),
         };
         self.live.insert(id, live);
-        self.note_suspicion(claim);
+        self.note_suspicion(update);
         Ok(())
     }
 
@@ -362,7 +364,7 @@ impl Members {
             return;
         }
         if let Some(oldest) = self.departed.values().min_by_key(|departed| departed.since) {
-            self.forget(oldest.claim.node);
+            self.forget(oldest.update.node);
         }
     }
 
@@ -377,7 +379,7 @@ impl Members {
         }
 
         let expired = self.departed.values().filter(|departed| now.since(departed.since) >= age);
-        let expired: Vec<_> = expired.map(|departed| departed.claim.node).collect();
+        let expired: Vec<_> = expired.map(|departed| departed.update.node).collect();
         for id in expired {
             self.forget(id);
         }
@@ -385,13 +387,13 @@ impl Members {
 
     fn forget(&mut self, id: NodeId) {
         if let Some(departed) = self.departed.remove(&id) {
-            self.keep_address(&departed.claim);
-            self.changes.push(departed.claim);
+            self.keep_address(&departed.update);
+            self.changes.push(departed.update);
             self.forgotten.push(id);
         }
     }
 
-    fn keep_address(&mut self, departure: &Claim) {
+    fn keep_address(&mut self, departure: &Update) {
         if departure.status == Status::Down {
             self.unlisted_dead.insert(departure.address.clone());
         }
@@ -399,8 +401,8 @@ impl Members {
 
     /// Applies a suspicion that the process has raised itself.
     pub(super) fn suspect(&mut self, now: Time, id: NodeId) -> Check {
-        let claim = Claim { status: Status::Suspect, by: self.config.id, ..self.live[&id].claim.clone() };
-        self.replace(now, &claim, &mut Events::new())
+        let update = Update { status: Status::Suspect, by: self.config.id, ..self.live[&id].update.clone() };
+        self.replace(now, &update, &mut Events::new())
     }
 
     pub(super) fn note_ping(&mut self, now: Time, id: NodeId) {
@@ -412,18 +414,18 @@ impl Members {
     /// The process passes on only what its table says, and a gossiped verdict keeps its author.
     pub(super) fn check_sent(&self, step: &Step<'_>) -> Check {
         for (_, message) in step.sent() {
-            let is_table = matches!(message.body, Body::Compared { .. });
-            for claim in message.claims.iter().filter(|claim| claim.node != self.config.id) {
-                let is_source = |row: &Claim| {
-                    let has_author = claim.by == row.by || (is_table && claim.by == self.config.id);
+            let is_table = matches!(message.body, Body::Synced { .. });
+            for update in message.updates.iter().filter(|update| update.node != self.config.id) {
+                let is_source = |row: &Update| {
+                    let has_author = update.by == row.by || (is_table && update.by == self.config.id);
                     (row.node, row.version, row.status, row.keys)
-                        == (claim.node, claim.version, claim.status, claim.keys)
-                        && row.address == claim.address
-                        && (claim.status != Status::Down || has_author)
+                        == (update.node, update.version, update.status, update.keys)
+                        && row.address == update.address
+                        && (update.status != Status::Down || has_author)
                 };
-                let row = self.row(claim.node);
+                let row = self.row(update.node);
                 let is_known = row.is_some_and(is_source) || self.changes.iter().any(is_source);
-                ensure!(is_known, "it sends {claim:?}, but knows {row:?}");
+                ensure!(is_known, "it sends {update:?}, but knows {row:?}");
             }
         }
         Ok(())
@@ -449,19 +451,19 @@ impl Members {
             self.departed
         );
         for id in self.changed().chain([self.config.id]) {
-            let expected = self.live.get(&id).map(|live| member(&live.claim));
+            let expected = self.live.get(&id).map(|live| member(&live.update));
             ensure!(gossip.member(id) == expected, "`member` differs from the events for {id}");
         }
         if self.changes.is_empty() && summary.live + summary.gone > SMALL_TABLE {
             return Ok(());
         }
 
-        let mut members: Vec<_> = gossip.members().collect();
+        let mut members: Vec<_> = gossip.peers().collect();
         members.sort_unstable_by_key(|member| member.id);
-        let rows = || self.live.values().map(|live| &live.claim);
+        let rows = || self.live.values().map(|live| &live.update);
         let expected = rows().map(|row| (row.node, row.version.life, &row.address));
         let listed = members.iter().map(|member| (member.id, member.life, &member.address));
-        ensure!(listed.eq(expected), "`members` differs from the events: {members:?}");
+        ensure!(listed.eq(expected), "`peers` differs from the events: {members:?}");
 
         let suspects = rows().filter(|row| row.status == Status::Suspect).take(self.suspects);
         ensure!(gossip.suspects().eq(suspects.map(member)), "`suspects` differs from the suspicions");

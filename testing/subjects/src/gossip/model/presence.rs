@@ -2,7 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use quorate_gossip::{Body, Claim, Config, Event, Status, Version};
+use quorate_gossip::{
+    Config, Event,
+    message::{Body, Incarnation, Status, Update},
+};
 use quorate_machine::{Effect, Tag, Time};
 
 use super::{Check, Members, Step};
@@ -23,7 +26,7 @@ struct Leave {
 #[derive(Clone, Debug)]
 pub(super) struct Presence {
     config: Config,
-    version: Version,
+    version: Incarnation,
     /// The `Leave` that is in progress.
     leave: Option<Leave>,
     has_stopped: bool,
@@ -31,7 +34,7 @@ pub(super) struct Presence {
 
 impl Presence {
     pub(super) const fn new(config: Config, life: u32) -> Self {
-        Self { config, version: Version { number: 0, life }, leave: None, has_stopped: false }
+        Self { config, version: Incarnation { number: 0, life }, leave: None, has_stopped: false }
     }
 
     /// Whether the process has completed its leave, or was replaced.
@@ -71,7 +74,7 @@ impl Presence {
     }
 
     /// `version` is the one that the process has chosen in this step.
-    pub(super) fn on_step(&mut self, step: &Step<'_>, members: &Members, version: Version) -> Check {
+    pub(super) fn on_step(&mut self, step: &Step<'_>, members: &Members, version: Incarnation) -> Check {
         ensure!(
             version >= self.version && version.life == self.version.life,
             "its version is now {version:?}"
@@ -82,7 +85,7 @@ impl Presence {
             let is_outcome = matches!(effect, Effect::Emit(Event::Done { .. }));
             ensure!(!self.has_stopped || is_outcome, "it acts after it was replaced");
             match effect {
-                Effect::Send { message, .. } => self.check_own_claim(&message.sender)?,
+                Effect::Send { message, .. } => self.check_own_update(&message.sender)?,
                 Effect::Emit(Event::Replaced { .. }) => self.on_replaced()?,
                 _ => {}
             }
@@ -94,16 +97,16 @@ impl Presence {
         self.check_refutation(step)
     }
 
-    fn check_own_claim(&self, claim: &Claim) -> Check {
+    fn check_own_update(&self, update: &Update) -> Check {
         let status = if self.leave.is_some() { Status::Left } else { Status::Up };
-        let is_own = claim.node == self.config.id && claim.address == self.config.address;
-        let has_version = claim.version.life == self.version.life && claim.version <= self.version;
-        ensure!(is_own && has_version && claim.status == status, "it describes itself as {claim:?}");
+        let is_own = update.node == self.config.id && update.address == self.config.address;
+        let has_version = update.version.life == self.version.life && update.version <= self.version;
+        ensure!(is_own && has_version && update.status == status, "it describes itself as {update:?}");
 
         // It may still announce earlier writes, and the end of its join.
         if let Some(leave) = &self.leave {
             ensure!(
-                claim.version.number <= leave.number.max(claim.keys) + 1,
+                update.version.number <= leave.number.max(update.keys) + 1,
                 "it contests its id while it leaves"
             );
         }
@@ -116,17 +119,17 @@ impl Presence {
         Ok(())
     }
 
-    /// A process that stays overrides every claim about its id that another node sends it.
+    /// A process that stays overrides every update about its id that another node sends it.
     fn check_refutation(&self, step: &Step<'_>) -> Check {
         let Some(message) = step.received() else { return Ok(()) };
         if !self.accepts_commands() || message.sender.node == self.config.id {
             return Ok(());
         }
 
-        for claim in message.claims.iter().filter(|claim| claim.node == self.config.id) {
+        for update in message.updates.iter().filter(|update| update.node == self.config.id) {
             ensure!(
-                (claim.version, claim.status) <= (self.version, Status::Up),
-                "it does not refute {claim:?}"
+                (update.version, update.status) <= (self.version, Status::Up),
+                "it does not refute {update:?}"
             );
         }
         Ok(())
@@ -142,7 +145,7 @@ impl Leave {
         }
 
         let Some(message) = step.received() else { return };
-        let Body::Pong(number) = message.body else { return };
+        let Body::Ack(number) = message.body else { return };
         let Some(sender) = members.row(message.sender.node) else { return };
         if self.pings.remove(&number) {
             self.missing_acks = self.missing_acks.saturating_sub(1);

@@ -3,7 +3,10 @@
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
 
-use quorate_gossip::{Body, Claim, Event, Message, Status, Version};
+use quorate_gossip::{
+    Event, Message,
+    message::{Body, Incarnation, Status, Update},
+};
 use quorate_machine::{NodeId, Time};
 
 use super::{Check, Members, Step};
@@ -11,7 +14,7 @@ use super::{Check, Members, Step};
 #[derive(Clone, Debug)]
 struct Ping {
     target: NodeId,
-    version: Version,
+    version: Incarnation,
     at: Time,
 }
 
@@ -32,7 +35,7 @@ pub(super) struct Probes {
     indirect: BTreeMap<u64, NodeId>,
     requests: BTreeSet<Request>,
     /// The rows of other tables that wait for an indirect probe, by its number.
-    candidates: BTreeMap<u64, Claim>,
+    candidates: BTreeMap<u64, Update>,
 }
 
 impl Probes {
@@ -47,9 +50,9 @@ impl Probes {
     }
 
     /// The candidate that this step's message shows to be up.
-    pub(super) fn verified(&self, step: &Step<'_>) -> Option<Claim> {
-        let Body::Pong(number) = step.received()?.body else { return None };
-        Some(Claim { status: Status::Up, ..self.candidates.get(&number)?.clone() })
+    pub(super) fn verified(&self, step: &Step<'_>) -> Option<Update> {
+        let Body::Ack(number) = step.received()?.body else { return None };
+        Some(Update { status: Status::Up, ..self.candidates.get(&number)?.clone() })
     }
 
     pub(super) fn on_step(&mut self, step: &Step<'_>, members: &mut Members) -> Check {
@@ -64,24 +67,24 @@ impl Probes {
             }
             match message.body {
                 Body::Ping(number) => self.on_ping(step.now, to, number, members),
-                Body::Pong(number) => {
+                Body::Ack(number) => {
                     ensure!(
                         self.may_acknowledge(step, to, number),
                         "it acknowledges a probe without a response"
                     );
                 }
-                Body::Silent(number) => {
+                Body::Nack(number) => {
                     let is_requested =
                         self.requests.iter().any(|request| request.from == to && request.number == number);
                     ensure!(is_requested, "it sends a nack without a request");
                 }
-                Body::Relay { number, target } if step.is_wake() => {
+                Body::PingReq { number, target } if step.is_wake() => {
                     self.indirect.insert(number, target);
                 }
-                Body::Relay { number, target } => {
-                    let mut claims = step.received().into_iter().flat_map(|received| &received.claims);
-                    if let Some(claim) = claims.find(|claim| claim.node == target) {
-                        self.candidates.insert(number, claim.clone());
+                Body::PingReq { number, target } => {
+                    let mut updates = step.received().into_iter().flat_map(|received| &received.updates);
+                    if let Some(update) = updates.find(|update| update.node == target) {
+                        self.candidates.insert(number, update.clone());
                     }
                 }
                 _ => {}
@@ -94,11 +97,11 @@ impl Probes {
         let from = message.sender.node;
         match message.body {
             Body::Ping(number) => {
-                let is_answered = step.sent().any(|(to, sent)| to == from && sent.body == Body::Pong(number));
+                let is_answered = step.sent().any(|(to, sent)| to == from && sent.body == Body::Ack(number));
                 let is_replaced = step.events().any(|event| matches!(event, Event::Replaced { .. }));
                 ensure!(is_answered || is_replaced, "it ignores a ping");
             }
-            Body::Pong(number) => {
+            Body::Ack(number) => {
                 self.candidates.remove(&number);
                 if self.unanswered.get(&number).is_some_and(|ping| ping.target == from) {
                     self.unanswered.remove(&number);
@@ -109,10 +112,10 @@ impl Probes {
                     self.unanswered.retain(|sent, ping| ping.target != target || *sent > number);
                 }
             }
-            Body::Silent(number) => {
+            Body::Nack(number) => {
                 self.candidates.remove(&number);
             }
-            Body::Relay { number, target } => {
+            Body::PingReq { number, target } => {
                 self.requests.insert(Request { from, number, target });
             }
             _ => {}
@@ -121,7 +124,7 @@ impl Probes {
     }
 
     fn on_ping(&mut self, now: Time, target: NodeId, number: u64, members: &mut Members) {
-        // `members` already reflects the whole step, which may have declared the target dead after the ping.
+        // `peers` already reflects the whole step, which may have declared the target dead after the ping.
         let Some(row) = members.live_during_step(target) else { return };
         self.unanswered.entry(number).or_insert(Ping { target, version: row.version, at: now });
         members.note_ping(now, target);
@@ -131,7 +134,7 @@ impl Probes {
         let Some(received) = step.received() else { return false };
         match received.body {
             Body::Ping(asked) => asked == number,
-            Body::Pong(_) => {
+            Body::Ack(_) => {
                 self.requests.contains(&Request { from: to, number, target: received.sender.node })
             }
             _ => false,
@@ -140,26 +143,26 @@ impl Probes {
 
     /// No event reports a suspicion, but the process immediately repeats the failed ping with it.
     fn check_suspicions(&self, now: Time, message: &Message, members: &mut Members) -> Check {
-        for claim in message.claims.iter().filter(|claim| claim.status == Status::Suspect) {
-            if members.live(claim.node).is_none_or(|row| row.status == Status::Suspect) {
+        for update in message.updates.iter().filter(|update| update.status == Status::Suspect) {
+            if members.live(update.node).is_none_or(|row| row.status == Status::Suspect) {
                 continue;
             }
 
             let Body::Ping(number) = message.body else {
-                return Err(format!("it suspects {} without a ping", claim.node));
+                return Err(format!("it suspects {} without a ping", update.node));
             };
             let has_failed = |ping: &Ping| {
-                ping.target == claim.node
-                    && ping.version == claim.version
+                ping.target == update.node
+                    && ping.version == update.version
                     && now.since(ping.at) >= self.probe_every
             };
             ensure!(
                 self.unanswered.get(&number).is_some_and(has_failed),
                 "{} has failed no probe",
-                claim.node
+                update.node
             );
-            ensure!(claim.by == message.sender.node, "its own suspicion names {}", claim.by);
-            members.suspect(now, claim.node)?;
+            ensure!(update.by == message.sender.node, "its own suspicion names {}", update.by);
+            members.suspect(now, update.node)?;
         }
         Ok(())
     }

@@ -4,7 +4,7 @@ use core::time::Duration;
 use std::collections::BTreeSet;
 
 use bytes::Bytes;
-use quorate_gossip::{Body, Config, Event};
+use quorate_gossip::{Config, Event, message::Body};
 use quorate_machine::{Effect, Time};
 
 use super::{Check, Members, Step};

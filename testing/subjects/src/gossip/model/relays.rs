@@ -2,7 +2,7 @@
 
 use core::time::Duration;
 
-use quorate_gossip::Body;
+use quorate_gossip::message::Body;
 use quorate_machine::{NodeId, Time};
 
 use super::{Check, Members, Step};
@@ -50,12 +50,12 @@ impl Relays {
         let from = message.sender.node;
         match message.body {
             _ if members.row(from).is_none() => Ok(()),
-            Body::Relay { number, target } => {
+            Body::PingReq { number, target } => {
                 let request =
                     Request { from, number, target, ping: None, nack_at: step.now + self.nack_after };
                 self.on_request(step, members, request)
             }
-            Body::Pong(number) => self.on_ack(step, members, from, number),
+            Body::Ack(number) => self.on_ack(step, members, from, number),
             _ => Ok(()),
         }
     }
@@ -78,7 +78,7 @@ impl Relays {
     fn on_ack(&mut self, step: &Step<'_>, members: &Members, from: NodeId, number: u64) -> Check {
         for request in &self.open {
             if request.target == from && request.ping == Some(number) {
-                request.check_response(step, members, &Body::Pong(request.number))?;
+                request.check_response(step, members, &Body::Ack(request.number))?;
             }
         }
 
@@ -89,7 +89,7 @@ impl Relays {
 
     fn on_wake(&mut self, step: &Step<'_>, members: &Members) -> Check {
         for request in self.open.iter().filter(|request| request.nack_at <= step.now) {
-            request.check_response(step, members, &Body::Silent(request.number))?;
+            request.check_response(step, members, &Body::Nack(request.number))?;
         }
         self.open.retain(|request| step.now < request.nack_at);
         Ok(())

@@ -3,7 +3,10 @@
 use std::collections::BTreeSet;
 
 use bytes::Bytes;
-use quorate_gossip::{Body, Claim, Event, Message};
+use quorate_gossip::{
+    Event, Message,
+    message::{Body, Update},
+};
 use quorate_machine::NodeId;
 
 use super::{Check, Members, Step};
@@ -35,7 +38,7 @@ impl Rivals {
         };
 
         if !self.is_rival(&message.sender) {
-            return self.on_claims(&message.claims, replaced_by);
+            return self.on_updates(&message.updates, replaced_by);
         }
 
         let expected = self.must_yield(message, members).then_some(&message.sender.address);
@@ -43,16 +46,13 @@ impl Rivals {
 
         if let Body::Ping(number) = message.body {
             self.joined_by = Some(message.sender.version.life);
-            ensure!(
-                step.sent().any(|(_, sent)| sent.body == Body::Pong(number)),
-                "it ignores a rival's join"
-            );
+            ensure!(step.sent().any(|(_, sent)| sent.body == Body::Ack(number)), "it ignores a rival's join");
         }
         Ok(())
     }
 
-    fn is_rival(&self, claim: &Claim) -> bool {
-        claim.node == self.id && claim.version.life != self.life
+    fn is_rival(&self, update: &Update) -> bool {
+        update.node == self.id && update.version.life != self.life
     }
 
     /// A process without members yields to a rival that responds to its join. If each joins the other, the one with
@@ -60,16 +60,16 @@ impl Rivals {
     fn must_yield(&self, message: &Message, members: &Members) -> bool {
         let rival = message.sender.version.life;
         let wins_tie = self.joined_by == Some(rival) && self.life > rival;
-        matches!(message.body, Body::Pong(_)) && members.count() == 0 && !wins_tie
+        matches!(message.body, Body::Ack(_)) && members.count() == 0 && !wins_tie
     }
 
-    /// The first claim about a rival can be about a dead predecessor, so a process yields only to a later one.
-    fn on_claims(&mut self, claims: &[Claim], replaced_by: Option<&Bytes>) -> Check {
+    /// The first update about a rival can be about a dead predecessor, so a process yields only to a later one.
+    fn on_updates(&mut self, updates: &[Update], replaced_by: Option<&Bytes>) -> Check {
         let mut has_reason = false;
-        for claim in claims {
-            if self.is_rival(claim) {
-                let is_first = self.reported.insert(claim.version.life);
-                has_reason |= !is_first && replaced_by == Some(&claim.address);
+        for update in updates {
+            if self.is_rival(update) {
+                let is_first = self.reported.insert(update.version.life);
+                has_reason |= !is_first && replaced_by == Some(&update.address);
             }
         }
 

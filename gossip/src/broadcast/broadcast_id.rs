@@ -3,10 +3,9 @@
 use quorate_machine::NodeId;
 
 /// Identifies a broadcast, and the range of members to which the receiver must deliver it.
-#[doc(alias = "BroadcastId")]
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-pub struct Errand {
+pub struct BroadcastId {
     /// The node that started the broadcast.
     pub origin: NodeId,
     /// The origin's process id.
@@ -19,7 +18,7 @@ pub struct Errand {
     pub last: u64,
 }
 
-impl Errand {
+impl BroadcastId {
     /// Whether the range is one position, and so has at most one member.
     pub(super) const fn is_single(&self) -> bool {
         self.first == self.last
