@@ -62,8 +62,7 @@ async fn run(node: NodeId) -> Result<(), Box<dyn Error>> {
         identity: Identity { cluster: "list".into(), node },
         data: format!("quorate-data/list-{}", node.0).into(),
         peers: nodes.into_iter().zip(addresses).filter(|(id, _)| *id != node).collect(),
-        // The whole list must fit: each process may add 32 items of 64 KiB while it is offline.
-        limits: Limits { record_bytes_max: 7 << 20, message_bytes_max: 7 << 20, ..Limits::default() },
+        limits: Limits::default(),
     };
 
     let listener = Listener::bind(addresses[usize::try_from(node.0)? - 1])?;

@@ -30,7 +30,7 @@ pub(crate) type Dots = Few<Dot>;
 /// every message and response contains one.
 #[doc(alias("VersionVector", "VectorClock"))]
 #[derive(Default, PartialEq, Eq, Hash)]
-#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[cfg_attr(feature = "serde", derive(serde::Serialize))]
 pub struct Clock(SmallVec<[(Origin, NonZeroU64); 3]>);
 
 impl Clone for Clock {
@@ -56,8 +56,8 @@ impl Clock {
     }
 
     /// Whether this clock has seen all writes that `other` has seen.
-    #[doc(alias("descends", "dominates"))]
-    pub fn includes(&self, other: &Self) -> bool {
+    #[doc(alias("includes", "dominates"))]
+    pub fn descends(&self, other: &Self) -> bool {
         if self.0.len() != other.0.len() {
             return self.contains_each(other);
         }
@@ -74,7 +74,7 @@ impl Clock {
         true
     }
 
-    /// [`Self::includes`] for clocks with different origins.
+    /// [`Self::descends`] for clocks with different origins.
     #[inline(never)] // keeps the usual case short
     fn contains_each(&self, other: &Self) -> bool {
         other.iter().all(|dot| self.contains(dot))
@@ -129,11 +129,6 @@ impl Clock {
         self.0.iter().map(|(actor, counter)| Dot { actor: *actor, counter: *counter })
     }
 
-    /// Whether the origins are sorted, as in every clock that this crate creates.
-    pub(crate) fn is_sorted(&self) -> bool {
-        self.0.is_sorted_by(|(left, _), (right, _)| left < right)
-    }
-
     /// The number of writes that were seen.
     pub(crate) fn total(&self) -> u64 {
         self.iter().map(|dot| dot.counter.get()).fold(0, u64::saturating_add)
@@ -152,6 +147,24 @@ impl Clock {
 
     fn find(&self, origin: Origin) -> Result<usize, usize> {
         self.0.binary_search_by(|(held, _)| held.cmp(&origin))
+    }
+}
+
+/// Rejects origins that are repeated or out of order.
+#[cfg(feature = "serde")]
+impl<'de> serde::Deserialize<'de> for Clock {
+    fn deserialize<D: serde::Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        #[derive(serde::Deserialize)]
+        #[serde(rename = "Clock")]
+        struct Unchecked(SmallVec<[(Origin, NonZeroU64); 3]>);
+
+        let Unchecked(entries) = Unchecked::deserialize(deserializer)?;
+        if !entries.is_sorted_by(|(left, _), (right, _)| left < right) {
+            return Err(serde::de::Error::custom(
+                "the origins of a clock must be distinct and in ascending order",
+            ));
+        }
+        Ok(Self(entries))
     }
 }
 

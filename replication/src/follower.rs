@@ -19,6 +19,6 @@ mod replica;
 
 pub use self::{
     epochs::{Epochs, Fenced, Place},
-    leader::{Answer, Base, Leader, Question, Reply},
+    leader::{Answer, Leader, Question, Reply, Snapshot},
     replica::{AnswerError, Change, Follower},
 };

@@ -81,7 +81,7 @@ pub use self::{
     config::{Config, ConfigError},
     event::{Command, Copies, Event, Refusal},
     image::{Image, RecordError},
-    message::{Change, Changes, Message, Part, Version, Versions},
+    message::{Change, Chunk, Delta, Message, Version, Versions},
     record::Record,
     recover::RecoverError,
     state::Store,

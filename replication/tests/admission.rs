@@ -59,6 +59,7 @@ impl Run {
             siblings_max: any(&mut rng, &[1, 2, 1_000]),
             bytes_max: any(&mut rng, &[20 * MIB, usize::MAX, usize::MAX]),
             value_bytes_max: zeros.len(),
+            sibling_bytes_max: usize::MAX,
             ..Config::new(WRITER, members.iter().copied().map(NodeId))
         };
         if workload == Workload::OneKey {
@@ -230,7 +231,7 @@ impl Run {
             let status = self.lab.node(NodeId(*id)).expect("it runs").status();
             match self.workload {
                 Workload::ManyKeys => self.ledger.check_at_rest(&status),
-                Workload::OneKey => assert!(status.requests == 0 && status.deleted == 0, "{status:?}"),
+                Workload::OneKey => assert!(status.requests == 0 && status.tombstones == 0, "{status:?}"),
             }
         }
 

@@ -4,9 +4,10 @@ use std::time::Duration;
 
 use quorate_replication::{
     NodeId,
+    follower::Epochs,
     store::{Config, Copies},
 };
-use serde_json::from_str;
+use serde_json::{from_str, json};
 
 fn read(json: &str) -> Result<Config, String> {
     from_str(json).map_err(|error| error.to_string())
@@ -47,4 +48,36 @@ fn consistency_levels_are_read_by_name() {
 fn a_cluster_has_at_most_64_members() {
     assert!(Config::new(NodeId(1), (1..=64).map(NodeId)).validate().is_ok());
     assert!(Config::new(NodeId(1), (1..=65).map(NodeId)).validate().is_err());
+}
+
+#[test]
+fn an_empty_value_is_an_error() {
+    let whole = json!(Config::new(NodeId(1), [NodeId(1)]));
+    for field in whole.as_object().unwrap().keys() {
+        for empty in [json!(null), json!("")] {
+            let mut file = whole.clone();
+            file[field] = empty;
+            assert!(read(&file.to_string()).is_err(), "{file}");
+        }
+    }
+}
+
+#[test]
+fn only_a_possible_history_of_epochs_is_read() {
+    let read = |ends: &[(u64, u64)]| {
+        let ends: Vec<_> =
+            ends.iter().map(|(epoch, index)| json!({ "epoch": epoch, "index": index })).collect();
+        serde_json::from_value::<Epochs>(json!({ "ends": ends })).ok()
+    };
+
+    let mut epochs = Epochs::default();
+    assert_eq!(read(&[]).as_ref(), Some(&epochs));
+    for (epoch, entries) in [(0, 2), (3, 1), (4, u64::MAX), (5, 1)] {
+        epochs.append(epoch, entries);
+    }
+    assert_eq!(read(&[(0, 2), (3, 3), (4, u64::MAX), (5, u64::MAX)]), Some(epochs));
+
+    for ends in [[(1, 0), (2, 5)], [(1, 5), (2, 5)], [(1, 5), (2, 4)], [(1, 4), (1, 5)], [(2, 4), (1, 5)]] {
+        assert_eq!(read(&ends), None, "{ends:?}");
+    }
 }

@@ -85,7 +85,7 @@ pub(crate) fn tombstones_are_not_siblings() {
         let seen = stored(lab.run(id, put("key", Some("value"), Copies::Majority, &nobody()), &[1, 2]));
         stored(lab.run(id, put("key", None, Copies::Majority, &seen), &[1, 2]));
     }
-    assert_eq!(lab.status(2).deleted, 2);
+    assert_eq!(lab.status(2).tombstones, 2);
     let seen = lab.put(2, "key", "first", &nobody());
     lab.delay_disk(2, Duration::MAX);
     lab.submit(2, put("key", None, Copies::One, &seen));
@@ -106,7 +106,7 @@ pub(crate) fn a_key_has_one_tombstone_per_deleting_node() {
         lab.delay_disk(1, Duration::ZERO);
         lab.deliver_among(&[1, 2]);
     }
-    assert_eq!([lab.status(1).deleted, lab.status(2).deleted], [1, 1]);
+    assert_eq!([lab.status(1).tombstones, lab.status(2).tombstones], [1, 1]);
 }
 
 /// Another client keeps rewriting a sibling, so node 1 is always one write ahead of the acknowledgements.
@@ -164,7 +164,7 @@ pub(crate) fn a_deleted_value_does_not_come_back_through_a_node_that_was_away() 
     let (mut lab, seen) = with_old_value();
     lab.delete(1, "key", &seen);
     lab.meet(&[1, 2]);
-    assert_eq!(lab.status(1).deleted, 1, "node 3 has not seen the deletion, so it is kept");
+    assert_eq!(lab.status(1).tombstones, 1, "node 3 has not seen the deletion, so it is kept");
     assert_eq!(lab.values(3, "key"), ["old"]);
     lab.meet(&[1, 2, 3]);
     assert_eq!([lab.values(1, "key"), lab.values(2, "key"), lab.values(3, "key")], [[""; 0]; 3]);
@@ -244,7 +244,7 @@ pub(crate) fn a_tombstone_that_only_others_have_purged_is_kept() {
     lab.delete(2, "key", &seen);
     lab.deliver(|envelope| envelope.to != 2);
     lab.meet(&[1, 3]);
-    assert_eq!([lab.status(1).deleted, lab.status(2).deleted], [0, 1]);
+    assert_eq!([lab.status(1).tombstones, lab.status(2).tombstones], [0, 1]);
     lab.restart(1); // without its recent pushes, it sends the key as it is now
     lab.meet(&[1, 2]);
     assert_eq!(lab.values(2, "key"), ["beside"]);
@@ -260,10 +260,10 @@ pub(crate) fn a_tombstone_is_purged_once_all_have_seen_it() {
     let seen = lab.put(1, "key", "old", &nobody());
     lab.delete(1, "key", &seen);
     lab.meet(&[1, 2]);
-    assert_eq!([lab.status(1).deleted, lab.status(2).deleted], [1, 1]);
+    assert_eq!([lab.status(1).tombstones, lab.status(2).tombstones], [1, 1]);
     lab.meet_repeatedly(&[1, 2, 3], 2);
     for id in 1..=3 {
-        assert_eq!((lab.status(id).deleted, lab.status(id).keys, lab.status(id).bytes), (0, 0, 0));
+        assert_eq!((lab.status(id).tombstones, lab.status(id).keys, lab.status(id).bytes), (0, 0, 0));
         lab.restart(id);
         assert_eq!(lab.status(id).keys, 0);
     }
@@ -280,7 +280,7 @@ pub(crate) fn steady_deletions_on_all_nodes_leave_few_tombstones() {
         }
         lab.deliver_among(&[1, 2, 3]);
         lab.pass();
-        assert!(lab.status(1).deleted <= 9, "{} tombstones in round {round}", lab.status(1).deleted);
+        assert!(lab.status(1).tombstones <= 9, "{} tombstones in round {round}", lab.status(1).tombstones);
     }
 }
 
@@ -340,7 +340,7 @@ fn tombstones_are_purged_although_an_inbox_is_never_empty() {
             let outcome = events.find(|event| event.tag() == Some(write));
             let seen = stored(outcome.expect("the write is on disk"));
             lab.submit(id, put(key, None, Copies::One, &seen));
-            tombstones_max = tombstones_max.max(lab.node(id).expect("it runs").status().deleted);
+            tombstones_max = tombstones_max.max(lab.node(id).expect("it runs").status().tombstones);
         }
         lab.run(millis(4));
     }

@@ -159,7 +159,7 @@ pub(crate) fn a_member_is_replaced_by_a_new_one() {
     let message = lab.flight[0].message.clone();
     lab.delete(1, "old", &seen);
     lab.meet(&[1, 2]);
-    assert_eq!((lab.status(1).deleted, lab.status(4).keys), (1, 0));
+    assert_eq!((lab.status(1).tombstones, lab.status(4).keys), (1, 0));
 
     for members in [&[1, 2][..], &[1, 2, 4]] {
         for id in 1..=2 {

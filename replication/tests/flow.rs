@@ -200,7 +200,7 @@ pub(crate) fn writes_recover_from_a_stall_while_syncs_are_slow() {
     assert!(goodput > 18.0, "{goodput} of 20 writes per second succeed");
 }
 
-/// Each chunk silences its link for over a second. Versions up to 0.1.2 send such chunks for any values.
+/// Each chunk silences its link for over a second.
 #[test]
 pub(crate) fn large_chunks_do_not_make_the_senders_alternate() {
     let mut cluster = after_outage(Scenario { payload: 2 * MB, ..wan(10.0, 20) }, 8);

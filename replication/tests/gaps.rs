@@ -144,7 +144,6 @@ pub(crate) fn a_long_gap_is_left_to_a_transfer() {
     }
 }
 
-/// Version 0.1.3 responds like a node that does not have the pushes.
 #[test]
 pub(crate) fn a_transfer_brings_the_pushes_that_no_peer_has_kept() {
     let mut lab = Lab::new(2);

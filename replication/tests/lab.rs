@@ -249,7 +249,7 @@ impl Lab {
     pub(crate) fn assert_all_serve(&mut self, members: &[u64], seed: u64) {
         for id in members {
             let status = self.status(*id);
-            let is_at_rest = status.vouches && status.requests == 0 && status.deleted == 0;
+            let is_at_rest = status.vouches && status.requests == 0 && status.tombstones == 0;
             assert!(is_at_rest, "seed {seed}: node {id} of {members:?} has {status:?}");
         }
 

@@ -23,16 +23,24 @@ struct Session {
     token: Seen,
     /// The values that the token should identify, the latest first.
     values: Vec<Dot>,
+    /// The values that the client has seen, but for which the token has had no space.
+    dropped: BTreeSet<Dot>,
 }
 
 impl Session {
     fn merge(&mut self, other: &Self) {
         self.token.merge(&other.token);
+        self.dropped.extend(&other.dropped);
         for dot in &other.values {
             if !self.values.contains(dot) {
                 self.values.push(*dot);
             }
         }
+    }
+
+    /// Whether the token cannot tell this value from those that it has dropped.
+    fn may_have_dropped(&self, value: Dot) -> bool {
+        self.dropped.iter().any(|dropped| dropped.actor == value.actor && dropped.counter >= value.counter)
     }
 }
 
@@ -80,7 +88,9 @@ impl Run {
             copies,
             seen: session.token.clone(),
         });
-        if value.is_none() && !before.is_empty() && unread == before {
+        let may_leave_value = unread.iter().any(|dot| session.may_have_dropped(*dot));
+        let deletes_nothing = value.is_none() && !before.is_empty() && unread == before;
+        if may_leave_value || deletes_nothing {
             assert_eq!(refusal(&outcome), Some(Refusal::Unread), "seed {seed}");
             return;
         }
@@ -104,13 +114,15 @@ impl Run {
     fn check_token(&mut self, session: &mut Session, token: Seen, shown: Vec<Dot>) {
         session.values.retain(|dot| self.current.contains_key(dot) && !shown.contains(dot));
         self.overflows += usize::from(session.values.len() > EARLIER_MAX);
+        session.dropped.extend(session.values.iter().skip(EARLIER_MAX));
         session.values.truncate(EARLIER_MAX);
         session.values.splice(..0, shown);
 
         let mut identified = identified_by(&token);
         identified.retain(|dot| self.current.contains_key(dot));
         assert_eq!(identified, session.values.iter().copied().collect(), "seed {}", self.seed);
-        session.token = token;
+        session.token = Seen::from_bytes(&token.to_bytes()).expect("a token");
+        assert_eq!(session.token, token, "seed {}", self.seed);
     }
 }
 

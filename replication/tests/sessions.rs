@@ -9,11 +9,11 @@ use bytes::Bytes;
 use quorate_machine::Rng;
 use quorate_replication::{
     Seen,
-    store::{Command, Copies, Event},
+    store::{Command, Copies, Event, Refusal},
 };
 use quorate_sim::depth;
 
-use crate::lab::{Lab, any, get, nobody, put, some};
+use crate::lab::{Lab, any, get, nobody, put, refusal, some};
 
 const NODES: [u64; 3] = [1, 2, 3];
 
@@ -144,7 +144,7 @@ pub(crate) fn tombstones_do_not_push_a_value_out_of_a_token() {
         seen = lab.write(1, put(key.to_string(), Some("v"), Copies::One, &seen));
         seen = lab.write(1, put(key.to_string(), None, Copies::One, &seen));
     }
-    assert_eq!(lab.status(1).deleted, 65);
+    assert_eq!(lab.status(1).tombstones, 65);
 
     lab.put(1, "cart", "new", &seen);
     assert_eq!(lab.values(1, "cart"), ["new"]);
@@ -173,8 +173,59 @@ fn a_token_covers_its_response_and_the_latest_64_earlier_values() {
         seen = lab.write(1, put(key.to_string(), Some("old"), Copies::One, &seen));
     }
 
-    lab.put(1, "0", "new", &seen);
+    let outcome = lab.run(1, put("0", Some("new"), Copies::One, &seen), &[1]);
+    assert_eq!(refusal(&outcome), Some(Refusal::Unread));
     lab.put(1, "1", "new", &seen);
-    assert_eq!(lab.values(1, "0"), ["old", "new"]);
+    assert_eq!(lab.values(1, "0"), ["old"]);
     assert_eq!(lab.values(1, "1"), ["new"]);
+}
+
+/// Reads a key on node 1, and returns the next token.
+fn read_on(lab: &mut Lab, key: &str, seen: &Seen) -> Seen {
+    let outcome = lab.run(
+        1,
+        Command::Get { key: key.to_owned().into(), copies: Copies::One, seen: seen.clone() },
+        &[1],
+    );
+    let Event::Got { seen, .. } = outcome else { panic!("{outcome:?}") };
+    seen
+}
+
+/// Writes 100 keys, and returns the token of a client that has read them all.
+fn read_100_keys(lab: &mut Lab) -> Seen {
+    let mut seen = nobody();
+    for key in (0..100).map(|key| key.to_string()) {
+        lab.write(1, put(key.clone(), Some("old"), Copies::One, &nobody()));
+        seen = read_on(lab, &key, &seen);
+    }
+    seen
+}
+
+#[test]
+fn a_client_that_rewrites_100_keys_leaves_no_old_value() {
+    let mut lab = Lab::new(1);
+    let mut seen = read_100_keys(&mut lab);
+    for key in (0..100).map(|key| key.to_string()) {
+        seen = match lab.run(1, put(key.clone(), Some("new"), Copies::One, &seen), &[1]) {
+            Event::Stored { seen, .. } => seen,
+            outcome => {
+                assert_eq!(refusal(&outcome), Some(Refusal::Unread));
+                let read = read_on(&mut lab, &key, &seen);
+                lab.write(1, put(key.clone(), Some("new"), Copies::One, &read))
+            }
+        };
+        assert_eq!(lab.store(1).versions(key.as_bytes()).len(), 1, "key {key}");
+    }
+}
+
+#[test]
+fn a_long_session_keeps_a_concurrent_write_as_a_sibling() {
+    let mut lab = Lab::new(1);
+    let mut seen = read_100_keys(&mut lab);
+    seen = read_on(&mut lab, "0", &seen);
+    lab.put(1, "0", "concurrent", &nobody());
+    seen = read_on(&mut lab, "1", &seen);
+
+    lab.put(1, "0", "new", &seen);
+    assert_eq!(lab.values(1, "0"), ["concurrent", "new"]);
 }

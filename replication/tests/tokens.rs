@@ -82,11 +82,11 @@ fn assert_agrees_with_the_model(left: &[u64], right: &[u64]) {
     let greatest: Vec<_> = left.iter().zip(right).map(|(left, right)| *left.max(right)).collect();
 
     let mut clock = clock_of(left);
-    assert_eq!(clock.includes(&clock_of(right)), left == greatest, "{left:?} and {right:?}");
+    assert_eq!(clock.descends(&clock_of(right)), left == greatest, "{left:?} and {right:?}");
 
     clock.merge(&clock_of(right));
     assert_eq!(clock, clock_of(&greatest), "{left:?} and {right:?}");
-    assert!(clock.includes(&clock_of(right)), "{greatest:?} and {right:?}");
+    assert!(clock.descends(&clock_of(right)), "{greatest:?} and {right:?}");
 }
 
 #[test]
@@ -115,4 +115,13 @@ fn large_clocks_compare_and_merge_origin_by_origin() {
 #[test]
 fn an_origin_is_displayed_with_the_last_three_digits_of_its_incarnation() {
     assert_eq!(Origin { node: NodeId(1), life: 54_321 }.to_string(), "n1.321");
+}
+
+#[test]
+fn a_clock_whose_origins_do_not_ascend_is_not_decoded() {
+    let [one, two] = [1, 2].map(|node| Origin { node: NodeId(node), life: 1 });
+    for origins in [[two, one], [one, one]] {
+        let entries = origins.map(|origin| (origin, 1));
+        assert!(serde_json::from_value::<Clock>(serde_json::json!(entries)).is_err(), "{origins:?}");
+    }
 }

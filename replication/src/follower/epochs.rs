@@ -20,7 +20,7 @@ pub struct Place {
 /// The epoch history of a log: which epoch wrote which entries. Persist it with the log, or persist the epoch
 /// of each entry and rebuild it with [`append`](Self::append) after a restart.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
-#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[cfg_attr(feature = "serde", derive(serde::Serialize))]
 pub struct Epochs {
     /// The last entry of each epoch.
     ends: Vec<Place>,
@@ -68,6 +68,33 @@ impl Epochs {
         if let Some(epoch) = last_epoch {
             self.ends.push(Place { epoch, index: after });
         }
+    }
+}
+
+/// Rejects a history that [`Epochs::append`] cannot build.
+#[cfg(feature = "serde")]
+impl<'de> serde::Deserialize<'de> for Epochs {
+    fn deserialize<D: serde::Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        #[derive(serde::Deserialize)]
+        #[serde(rename = "Epochs")]
+        struct Unchecked {
+            ends: Vec<Place>,
+        }
+
+        let Unchecked { ends } = Unchecked::deserialize(deserializer)?;
+        let mut epochs = Self::default();
+        for end in &ends {
+            // An index stays at its maximum, so an epoch that ends there may seem to have no entry.
+            let entries = end.index.saturating_sub(epochs.last().index).max(1);
+            epochs.append(end.epoch, entries);
+        }
+
+        if epochs.ends != ends {
+            return Err(serde::de::Error::custom(
+                "the epochs and indices of a log must ascend, the indices from 1",
+            ));
+        }
+        Ok(epochs)
     }
 }
 

@@ -4,7 +4,7 @@ use thiserror::Error;
 
 use super::{
     epochs::{Epochs, Fenced},
-    leader::{Answer, Base, Leader, Question, Reply},
+    leader::{Answer, Leader, Question, Reply, Snapshot},
 };
 
 /// The follower's side of log shipping: tracks what the replica has, and what to fetch next.
@@ -152,9 +152,8 @@ impl Follower {
     ///
     /// # Errors
     /// If it comes from a leader of an earlier epoch.
-    #[doc(alias = "install_snapshot")]
-    pub fn replace(&mut self, base: Base) -> Result<bool, Fenced> {
-        let Base { epoch, end, epochs } = base;
+    pub fn install_snapshot(&mut self, snapshot: Snapshot) -> Result<bool, Fenced> {
+        let Snapshot { epoch, end, epochs } = snapshot;
         self.on_leader_epoch(epoch, end)?;
 
         let is_new = epochs.last() > self.epochs.last();

@@ -43,8 +43,12 @@ pub struct Config {
     /// The largest value that this node accepts from local callers. Default: 64 KiB.
     pub value_bytes_max: usize,
     /// The number of siblings of a key at which further local writes must merge them. Tombstones do not
-    /// count. All siblings are sent in one message. Default: 32.
+    /// count. Default: 32.
     pub siblings_max: usize,
+    /// The size of a key's siblings, which are sent in one message. It is counted as for `bytes_max`. Each member
+    /// may write an equal part of it, but at least one value; its further writes must merge the siblings. Default:
+    /// 4 MiB minus 64 KiB, which fits the default limits of `quorate-host` and `quorate-journal`.
+    pub sibling_bytes_max: usize,
     /// The size of the store beyond which this node rejects local writes that would enlarge it. Each value
     /// counts with its key plus 128 bytes. Default: 1 GiB.
     ///
@@ -67,6 +71,7 @@ impl Config {
             key_bytes_max: 1_024,
             value_bytes_max: 64 << 10,
             siblings_max: 32,
+            sibling_bytes_max: (4 << 20) - (64 << 10),
             bytes_max: 1 << 30,
             message_bytes_max: 1 << 20,
         }
@@ -89,6 +94,7 @@ impl Config {
             ("requests_max", self.requests_max == 0),
             ("key_bytes_max", self.key_bytes_max == 0),
             ("siblings_max", self.siblings_max == 0),
+            ("sibling_bytes_max", self.sibling_bytes_max == 0),
             ("bytes_max", self.bytes_max == 0),
             ("message_bytes_max", self.message_bytes_max == 0),
         ];

@@ -13,7 +13,7 @@ use super::{
     gaps::{GAPS_MAX, GapRequests},
     image::ChunkEnd,
     interval::Interval,
-    message::Changes,
+    message::Delta,
     round::{Kind, Resent, transfer_origin},
     sender_choice::Pace,
     state::Store,
@@ -21,8 +21,7 @@ use super::{
 };
 use crate::clock::Origin;
 
-/// The shortest and the longest wait for the first chunk of a repeated request. Each request fills a window, and
-/// version 0.1.3 needs one whenever a probe has overtaken its chunks.
+/// The shortest and the longest wait for the first chunk of a repeated request. Each request fills a window.
 const RESTART_WAIT_MIN: Duration = Duration::from_millis(100);
 const RESTART_WAIT_MAX: Duration = Duration::from_secs(2);
 /// The longest wait once chunks have proved to be late rather than lost. More requests would congest the link.
@@ -122,7 +121,7 @@ impl Download {
         self.restart_wait.saturating_mul(2).clamp(RESTART_WAIT_MIN, wait_max)
     }
 
-    fn interval_of(&self, chunk: &Changes) -> Interval {
+    fn interval_of(&self, chunk: &Delta) -> Interval {
         Interval::of_chunk(self.origin, chunk.since.as_ref(), chunk)
     }
 
@@ -139,7 +138,7 @@ impl Download {
         }
     }
 
-    fn take_next(&mut self) -> Option<Changes> {
+    fn take_next(&mut self) -> Option<Delta> {
         let rest = self.rest()?;
         let entry = self.early.pop_if(|chunk| chunk.interval.after <= rest.after)?;
         Some(entry.changes)
@@ -150,7 +149,7 @@ impl Store {
     /// The sender of the chunks on disk, if they are still of use.
     pub(crate) fn interrupted_sender(&self) -> Option<usize> {
         let end = &self.disk.chunks.as_ref()?.end;
-        if self.issued.includes(&end.seen) {
+        if self.issued.descends(&end.seen) {
             return None;
         }
         self.peers.iter().position(|peer| peer.id == end.from)
@@ -240,7 +239,7 @@ impl Store {
         slot: usize,
         round: u64,
         resent: Option<Resent>,
-        chunk: &Changes,
+        chunk: &Delta,
         out: &mut OutboxOf<Self>,
     ) {
         let Some(download) = &mut self.download else { return };
@@ -291,9 +290,9 @@ impl Store {
     }
 
     /// Whether a response to an earlier request fits into the transfer. It was taken for lost, but only overtaken.
-    fn is_next_chunk(&self, download: &Download, round: u64, chunk: &Changes) -> bool {
+    fn is_next_chunk(&self, download: &Download, round: u64, chunk: &Delta) -> bool {
         let is_earlier = (download.first_round..download.round).contains(&round);
-        if !is_earlier || self.issued.includes(&chunk.seen) {
+        if !is_earlier || self.issued.descends(&chunk.seen) {
             return false;
         }
         match &download.stage {
@@ -303,14 +302,14 @@ impl Store {
         }
     }
 
-    fn receive_chunk(&mut self, now: Time, chunk: Changes, out: &mut OutboxOf<Self>) {
+    fn receive_chunk(&mut self, now: Time, chunk: Delta, out: &mut OutboxOf<Self>) {
         let has_base_state = self.has_base_state(&chunk);
         let Some(download) = &mut self.download else { return };
         let Some(rest) = download.rest() else { return };
         let from = self.peers[download.slot].id;
         let interval = download.interval_of(&chunk);
 
-        if self.issued.includes(&chunk.seen) {
+        if self.issued.descends(&chunk.seen) {
             download.stage = Stage::Complete;
             return;
         }
@@ -344,7 +343,7 @@ impl Store {
         }
     }
 
-    fn accept_chunk(&mut self, now: Time, chunk: Changes, out: &mut OutboxOf<Self>) {
+    fn accept_chunk(&mut self, now: Time, chunk: Delta, out: &mut OutboxOf<Self>) {
         let Some(mut download) = self.download.take() else { return };
         let from = self.peers[download.slot].id;
         download.stage = if chunk.upto().is_some() {
@@ -401,7 +400,7 @@ impl Store {
         match &download.stage {
             // Other peers have filled the gaps.
             Stage::First if self.peers[slot].inbox.waits_since().is_none() => self.end_download(),
-            Stage::After(end) if self.issued.includes(&end.seen) => self.end_download(),
+            Stage::After(end) if self.issued.descends(&end.seen) => self.end_download(),
             Stage::First | Stage::After(_) => {}
             Stage::Interrupted(next) => self.start_download(now, *next, out),
             Stage::Unanswered | Stage::Broken => self.request_chunks(now, slot, false, out),

@@ -78,7 +78,7 @@ impl Inbox {
     }
 
     pub(crate) fn insert(&mut self, now: Time, report: Report) {
-        let before = self.reports.iter().rposition(|(_, held)| report.state.includes(&held.state));
+        let before = self.reports.iter().rposition(|(_, held)| report.state.descends(&held.state));
         if before.is_some_and(|at| self.reports[at].1 == report) {
             return;
         }
@@ -87,7 +87,7 @@ impl Inbox {
         if self.reports.is_empty() {
             self.is_forked = false;
         }
-        if self.reports.get(place).is_some_and(|(_, next)| !next.state.includes(&report.state)) {
+        if self.reports.get(place).is_some_and(|(_, next)| !next.state.descends(&report.state)) {
             self.is_forked = true;
         }
 
@@ -99,7 +99,7 @@ impl Inbox {
     /// Of each state, only the writes in this clock count for quorum reads from now on.
     pub(crate) fn count_only(&mut self, writes: &Clock) {
         for (_, report) in self.reports.iter_mut().rev() {
-            if !writes.includes(&report.state) {
+            if !writes.descends(&report.state) {
                 self.bytes -= report.bytes();
                 report.counted.get_or_insert_with(|| report.state.clone()).intersect(writes);
                 self.bytes += report.bytes();

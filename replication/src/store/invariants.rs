@@ -107,7 +107,7 @@ impl Store {
         let is_overdue = request.due <= self.time.latest();
         let is_held = matches!(request.waits[..], [Wait::Window(level)] if level == *copies);
         let is_large = self.versions(key).len() > SMALL || seen.read.len() > SMALL;
-        if is_overdue || is_held || is_large || !self.disk.seen.includes(&seen.clock) {
+        if is_overdue || is_held || is_large || !self.disk.seen.descends(&seen.clock) {
             return true;
         }
 
@@ -153,7 +153,11 @@ impl Store {
 
         assert_eq!(self.is_origin_pending, has_origin, "whether an origin is pending");
         assert_eq!(self.pending.bytes, bytes, "the pending bytes");
-        assert_eq!(self.pending.writes.values().sum::<usize>(), values, "the pending values");
+        assert_eq!(
+            self.pending.writes.values().map(|of_key| of_key.count).sum::<usize>(),
+            values,
+            "the pending values"
+        );
         assert!(self.pending.writes.len() <= values, "a key without pending values is listed");
         assert!(!self.unsynced.is_empty() || self.issued == self.disk.seen, "an issued write has no record");
     }
@@ -171,7 +175,7 @@ impl Store {
 
         for state in later.states.front().into_iter().chain(later.states.back()) {
             assert!(self.is_unsynced(state.ticket), "a state waits for a durable record");
-            assert!(later.bound.includes(&state.state), "a state exceeds the bound");
+            assert!(later.bound.descends(&state.state), "a state exceeds the bound");
         }
 
         if let Some(upload) = &peer.upload {
@@ -196,7 +200,7 @@ impl Store {
         // Only the writes of peers release these, and neither a local write that reuses a lost dot nor an overflow.
         if !self.has_reported_loss && self.counters.dropped == 0 {
             assert!(
-                reports().all(|(_, report)| !self.issued.includes(&report.state)),
+                reports().all(|(_, report)| !self.issued.descends(&report.state)),
                 "a report is complete"
             );
             let mut pushes =

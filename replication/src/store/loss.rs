@@ -11,7 +11,7 @@ use quorate_machine::{OutboxOf, Time};
 use super::{
     gaps::{GAPS_MAX, GapRequests},
     interval::Interval,
-    message::Changes,
+    message::Delta,
     push::ACK_TIMEOUT,
     round::{GapRequest, Resent},
     state::{Peer, Store},
@@ -198,7 +198,7 @@ impl Store {
         now: Time,
         slot: usize,
         resent: Resent,
-        changes: Changes,
+        changes: Delta,
         out: &mut OutboxOf<Self>,
     ) {
         let Some(interval) = Interval::of_push(&changes) else { return };
@@ -234,7 +234,7 @@ impl Store {
         &mut self,
         now: Time,
         interval: Interval,
-        changes: Changes,
+        changes: Delta,
         out: &mut OutboxOf<Self>,
     ) -> bool {
         if self.has_base_state(&changes) {

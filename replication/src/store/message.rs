@@ -16,7 +16,7 @@ const DELTA_OVERHEAD: usize = 256;
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Message {
     /// Pushes the sender's new writes to a replica, or its clock for a read repair.
-    Tell(Changes),
+    Tell(Delta),
     /// Acknowledges writes.
     Have {
         /// The writes that the sender has on disk.
@@ -40,31 +40,31 @@ pub enum Message {
         /// towards a read quorum.
         vouches: bool,
         /// What the requester lacks, or no keys if it has requested only the clock.
-        changes: Changes,
+        changes: Delta,
     },
 }
 
 /// A delta: the keys that changed between two states of the sender, with their versions in the later state.
-#[doc(alias = "Delta")]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-pub struct Changes {
+#[cfg_attr(feature = "serde", serde(rename = "Changes"))]
+pub struct Delta {
     /// The base state, which the receiver must include. `None` for a full state transfer.
     pub since: Option<Clock>,
     /// The sender's later state.
     pub seen: Clock,
     /// Set if the changes do not fit into one message, or if this is a full state and the sender has purged
     /// tombstones. The receiver collects all chunks before it applies them.
-    pub part: Option<Box<Part>>,
+    pub part: Option<Box<Chunk>>,
     /// The keys.
     pub keys: Few<Change>,
 }
 
 /// Marks one chunk of a delta that takes several messages.
-#[doc(alias = "chunk")]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-pub struct Part {
+#[cfg_attr(feature = "serde", serde(rename = "Part"))]
+pub struct Chunk {
     /// The end of this chunk, where the next one begins. `None` for the last chunk.
     pub upto: Option<Clock>,
     /// The tombstones that the sender has purged. If this changes after the first chunk, the transfer
@@ -72,7 +72,7 @@ pub struct Part {
     pub purged: Clock,
 }
 
-impl Changes {
+impl Delta {
     /// A delta without keys, whose base state is the sender's whole state.
     pub(crate) fn clock_only(seen: Clock) -> Self {
         Self { since: Some(seen.clone()), seen, ..Self::default() }
@@ -119,7 +119,7 @@ pub struct Version {
 mod tests {
     use quorate_machine::NodeId;
 
-    use super::{Changes, Clock, DELTA_OVERHEAD, Dot};
+    use super::{Clock, DELTA_OVERHEAD, Delta, Dot};
     use crate::{Origin, store::inbox::Report};
 
     /// With thousands of origins, the clocks take more memory than the keys.
@@ -131,7 +131,7 @@ mod tests {
         }
         let both_clocks = 2 * 3 * size_of::<Dot>();
 
-        assert_eq!(Changes::clock_only(clock.clone()).bytes(), DELTA_OVERHEAD + both_clocks);
+        assert_eq!(Delta::clock_only(clock.clone()).bytes(), DELTA_OVERHEAD + both_clocks);
 
         let report = Report { counted: Some(clock.clone()), ..Report::new(clock) };
         assert_eq!(report.bytes(), size_of::<Report>() + both_clocks);

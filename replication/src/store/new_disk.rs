@@ -20,7 +20,7 @@ use quorate_machine::NodeId;
 
 use super::{
     image::Image,
-    message::{Changes, Message},
+    message::{Delta, Message},
     round::{IS_NEW_DISK, UNREQUESTED},
 };
 
@@ -54,7 +54,7 @@ fn mark(message: Message) -> Message {
     let unrequested = |changes| Message::Answer { round: UNREQUESTED | IS_NEW_DISK, vouches: false, changes };
     match message {
         Message::Tell(changes) => unrequested(changes),
-        Message::Have { seen } => unrequested(Changes::clock_only(seen)),
+        Message::Have { seen } => unrequested(Delta::clock_only(seen)),
         Message::Ask { seen, after, round } => Message::Ask { seen, after, round: round | IS_NEW_DISK },
         Message::Answer { round, vouches, changes } => {
             Message::Answer { round: round | IS_NEW_DISK, vouches, changes }

@@ -3,7 +3,7 @@ use alloc::vec::Vec;
 use bytes::Bytes;
 use quorate_machine::NodeId;
 
-use super::message::Changes;
+use super::message::Delta;
 use crate::{
     Few,
     clock::{Dot, Origin},
@@ -38,7 +38,7 @@ pub enum Record {
         /// Whether they are the response to a request of the running process.
         is_answer: bool,
         /// The changes.
-        changes: Changes,
+        changes: Delta,
     },
     /// Purges the tombstones of one origin, which all nodes have seen.
     Purged {

@@ -8,7 +8,7 @@ use quorate_machine::{OutboxOf, Time};
 use super::{
     deltas::Entry,
     interval::Interval,
-    message::{Changes, Message},
+    message::{Delta, Message},
     round::{GapRequest, Resent},
     state::Store,
 };
@@ -23,7 +23,7 @@ const BATCHES_MAX: usize = 16;
 
 impl Store {
     /// Keeps a push that is durable on this node.
-    pub(crate) fn remember(&mut self, now: Time, changes: Changes) {
+    pub(crate) fn remember(&mut self, now: Time, changes: Delta) {
         let Some(interval) = Interval::of_push(&changes) else { return };
         let is_needed =
             self.peers.iter().any(|peer| peer.id != interval.origin.node && !peer.has_all_of(interval));
@@ -43,7 +43,7 @@ impl Store {
 
         for peer in &mut self.peers {
             if let Some(upload) = &mut peer.upload {
-                upload.chunks.trim(|entry| is_old(entry) || peer.known.includes(&entry.changes.seen));
+                upload.chunks.trim(|entry| is_old(entry) || peer.known.descends(&entry.changes.seen));
             }
         }
     }

@@ -43,13 +43,11 @@ pub(super) const UNREQUESTED: u64 = Kind::Probe.round(0);
 /// What a request asks for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Kind {
-    /// One chunk of what the requester lacks. Versions up to 0.1.2 send only this kind, and treat every
-    /// request as one.
+    /// One chunk of what the requester lacks. It is a sample of how fast a peer sends.
     OneChunk = 0b000,
     /// The peer's clock.
     Probe = 0b100,
-    /// Pushes or chunks that are missing. A peer that does not have them responds as to a probe. Version 0.1.3
-    /// always does, because it reads only two bits.
+    /// Pushes or chunks that are missing. A peer that does not have them responds as to a probe.
     Gap = 0b101,
     /// A stream of chunks. Further requests with the same number acknowledge them.
     Transfer = 0b110,
@@ -60,7 +58,7 @@ impl Kind {
         match round >> KIND_SHIFT {
             0b100 => Self::Probe,
             0b101 => Self::Gap,
-            0b110 | 0b111 => Self::Transfer,
+            0b110 => Self::Transfer,
             _ => Self::OneChunk,
         }
     }

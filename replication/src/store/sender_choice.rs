@@ -9,7 +9,7 @@ use quorate_machine::{OutboxOf, Time};
 
 use super::{
     download::Download,
-    message::Changes,
+    message::Delta,
     round::Kind,
     state::{Peer, Store},
 };
@@ -201,7 +201,7 @@ impl Store {
         now: Time,
         slot: usize,
         round: u64,
-        chunk: &Changes,
+        chunk: &Delta,
         out: &mut OutboxOf<Self>,
     ) {
         let Some(download) = &mut self.download else { return };

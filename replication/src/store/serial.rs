@@ -29,6 +29,8 @@ struct Fields {
     bytes_max: usize,
     #[serde(default = "message_bytes_max")]
     message_bytes_max: usize,
+    #[serde(default = "sibling_bytes_max")]
+    sibling_bytes_max: usize,
 }
 
 macro_rules! defaults {
@@ -41,6 +43,7 @@ macro_rules! defaults {
 
 defaults!(compare_every: Duration, give_up_after: Duration, requests_max: usize, key_bytes_max: usize);
 defaults!(value_bytes_max: usize, siblings_max: usize, bytes_max: usize, message_bytes_max: usize);
+defaults!(sibling_bytes_max: usize);
 
 impl Serialize for Config {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {

@@ -11,8 +11,8 @@ pub struct Status {
     /// The number of keys, including those that have only tombstones.
     pub keys: usize,
     /// The number of tombstones, which are kept until all nodes have seen them.
-    #[doc(alias = "tombstones")]
-    pub deleted: usize,
+    #[cfg_attr(feature = "serde", serde(rename = "deleted"))]
+    pub tombstones: usize,
     /// The size of keys and values, as [`Config::bytes_max`](super::Config::bytes_max) counts it.
     pub bytes: usize,
     /// The number of outstanding commands.

@@ -57,7 +57,10 @@ impl Store {
             // The client deletes a key that has no value, so there is nothing to record.
             if value.is_none() && versions.iter().all(|version| version.value.is_none()) {
                 let tombstones = versions.iter().map(|version| version.dot).collect();
-                out.emit(Event::Stored { tag: *tag, seen: self.next_token(tombstones, &token.read) });
+                out.emit(Event::Stored {
+                    tag: *tag,
+                    seen: self.next_token(tombstones, &token.read, &token.dropped),
+                });
                 return Progress::Ended;
             }
         }
@@ -101,7 +104,7 @@ impl Store {
 
         let earlier = mem::take(&mut token.read);
         self.issue_write(dot, mem::take(key), value.take(), &earlier, out);
-        *stage = Stage::Replicating { dot, copies, earlier };
+        *stage = Stage::Replicating { dot, copies, earlier, dropped: mem::take(&mut token.dropped) };
         Progress::waits_for(stored_on(dot, copies))
     }
 
@@ -140,6 +143,10 @@ impl Store {
     /// The reason to reject this write, if any. It would replace only the values that the caller has read.
     pub(super) fn refusal(&self, key: &[u8], value: Option<&Bytes>, token: &Seen) -> Option<Refusal> {
         let held = self.disk.keys.get(key);
+        if held.iter().any(|held| held.value.is_some() && token.may_have_dropped(held.dot)) {
+            return Some(Refusal::Unread);
+        }
+
         let Some(value) = value else {
             // Deletes free space, so no size limit applies.
             let is_unread = !held.iter().any(|held| held.value.is_some() && token.read.contains(&held.dot));
@@ -148,12 +155,21 @@ impl Store {
 
         let max = self.config.siblings_max;
         let stay = held.iter().filter(|held| held.value.is_some() && !token.read.contains(&held.dot));
-        if stay.count() + self.pending.of(key) >= max {
+        let siblings = stay.clone().count() + self.pending.of(key);
+        if siblings >= max {
             return Some(Refusal::Siblings { max });
         }
 
-        // Siblings can fill the store, so a full store must accept their merge.
+        // During a partition, each member can fill its part of `sibling_bytes_max`. A first value always fits.
         let added = size(key, Some(value));
+        let own = stay.filter(|held| held.dot.actor.node == self.config.id);
+        let own_bytes =
+            own.map(|held| size(key, held.value.as_ref())).sum::<usize>() + self.pending.bytes_of(key);
+        if own_bytes > 0 && own_bytes + added > self.config.sibling_bytes_max / self.config.members.len() {
+            return Some(Refusal::Siblings { max: siblings });
+        }
+
+        // Siblings can fill the store, so a full store must accept their merge.
         let bytes = self.disk.keys.bytes + self.pending.bytes + added;
         if bytes > self.config.bytes_max && added > self.bytes_freed(key, token) {
             return Some(Refusal::Full);

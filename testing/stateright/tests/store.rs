@@ -187,7 +187,7 @@ impl App for Sessions {
             let agrees = keys.all(|key| node.versions(key) == nodes[0].versions(key));
 
             let status = node.status();
-            agrees && status.vouches && status.requests == 0 && status.deleted == 0
+            agrees && status.vouches && status.requests == 0 && status.tombstones == 0
         })
     }
 

@@ -22,6 +22,7 @@ impl Workload for Cluster {
         trial.vary("key_bytes_max", &mut config.key_bytes_max);
         trial.vary("value_bytes_max", &mut config.value_bytes_max);
         trial.vary("siblings_max", &mut config.siblings_max);
+        trial.vary("sibling_bytes_max", &mut config.sibling_bytes_max);
         trial.vary("bytes_max", &mut config.bytes_max);
         trial.vary("message_bytes_max", &mut config.message_bytes_max);
 

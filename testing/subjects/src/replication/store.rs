@@ -21,7 +21,12 @@ use quorate_sim::{
     View, generate,
 };
 
-use self::{contract::Contract, durability::SentIsDurable, responses::Responses, values::ValuesMatchClock};
+use self::{
+    contract::{Contract, drop_oldest_value},
+    durability::SentIsDurable,
+    responses::Responses,
+    values::ValuesMatchClock,
+};
 use crate::streams;
 
 /// Nodes of a store, each with clients.
@@ -43,6 +48,7 @@ impl Subject for Cluster {
         let mut rng = Rng::new(plan.seed).fork(streams::LIMITS);
         let few_siblings = 1 + usize::try_from(rng.below(3)).unwrap_or(0);
         let few_bytes = 300 + usize::try_from(rng.below(500)).unwrap_or(0);
+        let one_or_two_values = usize::from(plan.nodes) * 290;
         let mut pick = |choices: [usize; 3]| choices[usize::try_from(rng.below(3)).unwrap_or(0)];
         Config {
             compare_every: Duration::from_millis(70),
@@ -51,6 +57,7 @@ impl Subject for Cluster {
             value_bytes_max: 16,
             requests_max: pick([2, 100, 100]),
             siblings_max: pick([few_siblings, 100, 100]),
+            sibling_bytes_max: if has_small_sibling_bytes(plan) { one_or_two_values } else { usize::MAX },
             message_bytes_max: pick([1, 200, 100_000]),
             bytes_max: pick([few_bytes, 100_000, 100_000]),
             ..Config::new(id, shuffled_members(id, plan))
@@ -69,7 +76,14 @@ impl Subject for Cluster {
         let is_mixed = self.copies == Copies::One && rng.below(3) == 0;
         let levels =
             if is_mixed { vec![Copies::One, Copies::Majority, Copies::All] } else { vec![self.copies] };
-        Clients { levels, pending: BTreeMap::new(), wrote: BTreeMap::new(), deferred: None }
+        let has_long_sessions = has_long_sessions(plan);
+        Clients {
+            levels,
+            has_long_sessions,
+            pending: BTreeMap::new(),
+            wrote: BTreeMap::new(),
+            deferred: None,
+        }
     }
 
     fn command(&self, k: u64, rng: &mut Rng) -> Command {
@@ -110,6 +124,16 @@ impl Subject for Cluster {
         let follows_sync = matches!(step.kind, StepKind::Persisted(_));
         for effect in step.effects {
             match effect {
+                Effect::Emit(Event::Refused {
+                    command: Command::Put { value: Some(_), .. },
+                    refusal: Refusal::Unread,
+                    ..
+                }) => marks.hit(DROPPED),
+                Effect::Emit(Event::Refused { refusal: Refusal::Siblings { max }, .. })
+                    if self.config_of(view, step.node).is_some_and(|config| *max < config.siblings_max) =>
+                {
+                    marks.hit(LARGE_SIBLINGS);
+                }
                 Effect::Emit(Event::Refused { refusal: Refusal::Unread, .. }) if follows_sync => {
                     marks.hit(LAGGED);
                 }
@@ -178,12 +202,24 @@ impl Subject for Cluster {
 }
 
 impl Cluster {
+    fn config_of(self, view: &View<'_, Self>, id: NodeId) -> Option<Config> {
+        Some(self.config(id, view.plan(), view.node(id)?.app()))
+    }
+
     /// Whether not even an empty value fits into the store, which counts 128 bytes for it.
     fn is_full(self, view: &View<'_, Self>, id: NodeId) -> bool {
         let Some(node) = view.node(id) else { return false };
         let bytes_max = self.config(id, view.plan(), node.app()).bytes_max;
         node.machine().is_some_and(|store| store.status().bytes + 128 > bytes_max)
     }
+}
+
+const fn has_small_sibling_bytes(plan: &Plan) -> bool {
+    matches!(plan.seed % 16, 12 | 13)
+}
+
+const fn has_long_sessions(plan: &Plan) -> bool {
+    matches!(plan.seed % 16, 14 | 15)
 }
 
 /// Each node lists the members in an order of its own.
@@ -228,6 +264,8 @@ pub(super) fn value(value: u64) -> Bytes {
 const UNKNOWN: &str = "the outcome of a write is unknown";
 const NO_ANSWER: &str = "too few nodes answered";
 const SIBLINGS: &str = "a key had too many values";
+const LARGE_SIBLINGS: &str = "the values of a key were too large";
+const DROPPED: &str = "a write could have left a value that its token had dropped";
 const FULL: &str = "a store was full";
 const FULL_MERGE: &str = "a full store accepted a merge";
 const UNREAD: &str = "a client deleted what it had not read";
@@ -238,7 +276,20 @@ const PURGED: &str = "a deletion was forgotten";
 const CHUNKS: &str = "changes came in several parts";
 const FULL_STATE: &str = "a node got all keys";
 const MARKS: &[&str] = &[
-    UNKNOWN, NO_ANSWER, SIBLINGS, FULL, FULL_MERGE, UNREAD, LAGGED, SEVERAL, LOST, PURGED, CHUNKS, FULL_STATE,
+    UNKNOWN,
+    NO_ANSWER,
+    SIBLINGS,
+    FULL,
+    FULL_MERGE,
+    UNREAD,
+    LAGGED,
+    SEVERAL,
+    LOST,
+    PURGED,
+    CHUNKS,
+    FULL_STATE,
+    LARGE_SIBLINGS,
+    DROPPED,
 ];
 
 /// This mark is not in [`MARKS`], because only aimed fault schedules reach it reliably.
@@ -312,6 +363,8 @@ impl Spec for Merged {
 pub struct Clients {
     /// Each command that continues a session has one of these consistency levels.
     levels: Vec<Copies>,
+    /// Whether tokens drop values before a write. A plan has too few keys for that, so the clients do it themselves.
+    has_long_sessions: bool,
     pending: BTreeMap<Tag, Op>,
     /// For the read of a client that has just written another key: that key and its value.
     wrote: BTreeMap<Tag, (Bytes, Bytes)>,
@@ -354,9 +407,13 @@ impl Clients {
         key: Bytes,
         value: Option<Bytes>,
         replaces: BTreeSet<Bytes>,
-        seen: Seen,
+        mut seen: Seen,
         answers: &mut Answers<'_, Command, Call<Op, Option<BTreeSet<Bytes>>>>,
     ) {
+        if self.has_long_sessions && answers.rng().below(2) == 0 {
+            seen = drop_oldest_value(&seen);
+        }
+
         let copies = self.level(answers.rng());
         let command = Command::Put { key: key.clone(), value: value.clone(), copies, seen };
         let tag = answers.submit(command);

@@ -20,6 +20,7 @@ use quorate_replication::{
 };
 use quorate_sim::{Invariant, Step, StepKind, Subject as _, View};
 
+pub(super) use self::tokens::{drop_oldest_value, has_dropped_values};
 use self::{
     outcomes::Request,
     replica::{Replica, State},

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use quorate_machine::{Durable, Effect, NodeId, Seed, Time};
 use quorate_replication::{
     Clock,
-    store::{Changes, Config, Image, Message, Record, Store},
+    store::{Config, Delta, Image, Message, Record, Store},
 };
 use quorate_sim::{Invariant, Node, Step, View};
 
@@ -74,7 +74,7 @@ impl Disk {
             Message::Tell(changes) => self.has(changes),
             // Peers count each clock as an acknowledgement. In a request, `after` only selects what the response
             // has, and each process begins with a random `round`.
-            Message::Have { seen } | Message::Ask { seen, after: _, round: _ } => self.seen.includes(seen),
+            Message::Have { seen } | Message::Ask { seen, after: _, round: _ } => self.seen.descends(seen),
             // The `round` is the requester's, or describes the changes.
             Message::Answer { round: _, vouches, changes } => self.has(changes) && (self.vouches || !vouches),
         }
@@ -82,9 +82,9 @@ impl Disk {
 
     /// A crash must not free the dot of a write that was sent. A purge in `part` need not be durable, since
     /// all nodes have seen its tombstones, and `since` is a condition on the receiver.
-    fn has(&self, changes: &Changes) -> bool {
-        let Changes { since: _, seen, part: _, keys } = changes;
+    fn has(&self, changes: &Delta) -> bool {
+        let Delta { since: _, seen, part: _, keys } = changes;
         let mut versions = keys.iter().flat_map(|change| change.versions.iter());
-        self.seen.includes(seen) && versions.all(|version| self.seen.contains(version.dot))
+        self.seen.descends(seen) && versions.all(|version| self.seen.contains(version.dot))
     }
 }

@@ -5,10 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use bytes::Bytes;
 use quorate_consistency::spec::Spec;
 use quorate_machine::{Effect, NodeId, Tag, Ticket};
-use quorate_replication::store::{Event, Record, Refusal};
+use quorate_replication::store::{Command, Event, Record, Refusal};
 use quorate_sim::{Call, Entry, History, Invariant, Kind, Linearizable, Objection, Step, StepKind, View};
 
-use super::{Cluster, Merged, Op};
+use super::{Cluster, Merged, Op, contract::has_dropped_values};
 
 type Values = BTreeSet<Bytes>;
 
@@ -29,6 +29,8 @@ enum Condition {
     Deletable,
     /// There are some, and the client has read none of them.
     Unread,
+    /// There are some. The token has dropped values, so the node cannot tell whether the client has read them.
+    Occupied,
     /// There are at least this many that the client has not read.
     Siblings(usize),
 }
@@ -51,8 +53,14 @@ impl Invariant<Cluster> for Responses {
                 Effect::Persist { ticket, record: Record::Write { key, value: Some(_), .. } } => {
                     unsynced.push((*ticket, key.clone()));
                 }
-                Effect::Emit(Event::Refused { tag, refusal: Refusal::Unread, .. }) => {
-                    self.rejections.insert(*tag, Condition::Unread);
+                Effect::Emit(Event::Refused {
+                    tag,
+                    command: Command::Put { seen, .. },
+                    refusal: Refusal::Unread,
+                }) => {
+                    let condition =
+                        if has_dropped_values(seen) { Condition::Occupied } else { Condition::Unread };
+                    self.rejections.insert(*tag, condition);
                 }
                 Effect::Emit(Event::Refused { tag, command, refusal: Refusal::Siblings { max } }) => {
                     let pending = unsynced.iter().filter(|(_, key)| key == command.key()).count();
@@ -116,6 +124,7 @@ impl Spec for Model {
         let holds = match condition {
             Condition::Deletable => is_deletable,
             Condition::Unread => !is_deletable,
+            Condition::Occupied => !values.is_empty(),
             Condition::Siblings(min) => values.difference(replaces).count() >= *min,
         };
         holds.then(|| values.clone())

@@ -48,7 +48,12 @@ impl Replica {
         let state = self.state();
         let read = &request.token.read;
         let values = state.values(key).count();
-        let unread = state.values(key).filter(|version| !read.contains(&version.dot)).count();
+        let unread_values = || state.values(key).filter(|version| !read.contains(&version.dot));
+        if unread_values().any(|version| request.token.dropped.contains(version.dot)) {
+            return Some(Refusal::Unread);
+        }
+
+        let unread = unread_values().count();
         if value.is_none() {
             return if values > 0 && unread == values { Some(Refusal::Unread) } else { None };
         }
@@ -60,6 +65,17 @@ impl Replica {
         }
 
         let added = size(key, value.as_ref());
+        let mut own_bytes = 0;
+        for version in unread_values().filter(|version| version.dot.actor.node == self.config.id) {
+            own_bytes += size(key, version.value.as_ref());
+        }
+        for (_, value) in self.unsynced_writes().filter(|(other, value)| *other == key && value.is_some()) {
+            own_bytes += size(key, value);
+        }
+        if own_bytes > 0 && (own_bytes + added) * self.config.members.len() > self.config.sibling_bytes_max {
+            return Some(Refusal::Siblings { max: unread + unsynced });
+        }
+
         let unsynced_bytes: usize = self.unsynced_writes().map(|(key, value)| size(key, value)).sum();
         let fits = state.bytes() + unsynced_bytes + added <= self.config.bytes_max;
 

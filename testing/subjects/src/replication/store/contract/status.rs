@@ -20,7 +20,7 @@ impl Contract {
 
         let keys = state.keys.values().filter(|versions| !versions.is_empty()).count();
         require(status.keys == keys, "it has another number of keys")?;
-        require(status.deleted == state.tombstones().count(), "it has another number of tombstones")?;
+        require(status.tombstones == state.tombstones().count(), "it has another number of tombstones")?;
         require(status.bytes == state.bytes(), "it has another size")?;
 
         let of_this_disk = replica.states_since(replica.empty_at);
