@@ -128,7 +128,7 @@ impl Fleet {
         let machine = if self.is_checked {
             Driven::checked(config, None, Seed::from_parts(seed, 0), self.crowd.now())
         } else {
-            Driven::recover(config.into(), (), Seed::from_parts(seed, 0), self.crowd.now())
+            Driven::recover(config, (), Seed::from_parts(seed, 0), self.crowd.now())
         };
 
         let number = self.crowd.start(NodeId(id), machine.expect("a valid configuration"));

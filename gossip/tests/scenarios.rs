@@ -81,7 +81,7 @@ impl Lab {
         let mut config = Config::new(NodeId(id), number.to_string());
         adjust(&mut config);
         let seed = seed.unwrap_or(100 + number as u64);
-        let machine = Driven::recover(config.into(), (), Seed::from_parts(seed, 0), self.0.now())
+        let machine = Driven::recover(config, (), Seed::from_parts(seed, 0), self.0.now())
             .expect("a good configuration");
         self.0.start(NodeId(id), machine)
     }

@@ -74,7 +74,7 @@ impl Run {
     fn read(&mut self, session: &mut Session, key: &Bytes, copies: Copies) {
         let outcome = self.call(Command::Get { key: key.clone(), copies, seen: session.token.clone() });
         let Event::Got { seen, .. } = outcome else { panic!("seed {}: {outcome:?}", self.seed) };
-        self.check_token(session, seen, self.values_of(key));
+        self.check_token(session, &seen, self.values_of(key));
     }
 
     fn write(&mut self, session: &mut Session, key: &Bytes, value: Option<&Bytes>, copies: Copies) {
@@ -107,22 +107,22 @@ impl Run {
             self.values_of(key).into_iter().partition(|dot| before.contains(dot));
         assert_eq!(kept, unread, "seed {seed}: a write replaces exactly what its token identifies");
         assert_eq!(written.len(), usize::from(value.is_some()), "seed {seed}");
-        self.check_token(session, token, written);
+        self.check_token(session, &token, written);
     }
 
     /// The token has the values of its response, and the latest earlier ones that are still current.
-    fn check_token(&mut self, session: &mut Session, token: Seen, shown: Vec<Dot>) {
+    fn check_token(&mut self, session: &mut Session, token: &Seen, shown: Vec<Dot>) {
         session.values.retain(|dot| self.current.contains_key(dot) && !shown.contains(dot));
         self.overflows += usize::from(session.values.len() > EARLIER_MAX);
         session.dropped.extend(session.values.iter().skip(EARLIER_MAX));
         session.values.truncate(EARLIER_MAX);
         session.values.splice(..0, shown);
 
-        let mut identified = identified_by(&token);
+        let mut identified = identified_by(token);
         identified.retain(|dot| self.current.contains_key(dot));
         assert_eq!(identified, session.values.iter().copied().collect(), "seed {}", self.seed);
         session.token = Seen::from_bytes(&token.to_bytes()).expect("a token");
-        assert_eq!(session.token, token, "seed {}", self.seed);
+        assert_eq!(session.token, *token, "seed {}", self.seed);
     }
 }
 

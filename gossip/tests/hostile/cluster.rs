@@ -159,7 +159,7 @@ impl Cluster {
         }
     }
 
-    /// Runs until the members agree, have no suspects or health_score, and have sent only probes for over `heal_every`.
+    /// Runs until the members agree, have no suspects or local health score, and have sent only probes for over `heal_every`.
     pub(super) fn rest(&mut self) {
         let end = self.lab.now() + Duration::from_secs(300);
         while let Some(id) = self.oracles.keys().find(|id| !self.is_at_rest(**id)) {
