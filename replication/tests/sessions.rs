@@ -229,3 +229,13 @@ fn a_long_session_keeps_a_concurrent_write_as_a_sibling() {
     lab.put(1, "0", "new", &seen);
     assert_eq!(lab.values(1, "0"), ["concurrent", "new"]);
 }
+
+#[test]
+pub(crate) fn a_merged_token_knows_what_either_has_dropped() {
+    let mut lab = Lab::new(1);
+    let mut seen = nobody();
+    seen.merge(&read_100_keys(&mut lab));
+
+    let outcome = lab.run(1, put("0", Some("new"), Copies::One, &seen), &[1]);
+    assert_eq!(refusal(&outcome), Some(Refusal::Unread));
+}
