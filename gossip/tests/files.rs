@@ -47,6 +47,10 @@ fn an_empty_value_is_an_error() {
             assert!(serde_json::from_value::<Config>(file.clone()).is_err(), "{file}");
         }
     }
+
+    let file = json!({ "id": 3, "address": "a:1", "tombstone_ttl": null });
+    let error = serde_json::from_value::<Config>(file).unwrap_err().to_string();
+    assert!(error.contains("`tombstone_ttl` is empty"), "{error}");
 }
 
 #[test]
