@@ -4,7 +4,7 @@ use core::time::Duration;
 
 use serde::{Deserialize, Deserializer, de::Error};
 
-use super::duration::duration;
+use super::{duration::duration, table::table};
 use crate::range::LoadLimits;
 
 #[derive(Deserialize)]
@@ -50,7 +50,7 @@ fn present<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<u64>, D:
 /// Missing fields get their defaults. Rejects unknown fields, and what [`LoadSplit::new`](crate::LoadSplit::new) rejects.
 impl<'de> Deserialize<'de> for LoadLimits {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let fields = Fields::deserialize(deserializer)?;
+        let fields: Fields = table(deserializer)?;
         let limits = Self {
             split_rate: fields.split_rate,
             merge_rate: fields.merge_rate.unwrap_or(fields.split_rate / 4),

@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Deserializer, de::Error};
 
+use super::table::table;
 use crate::plan::MoveLimits;
 
 #[derive(Deserialize)]
@@ -13,10 +14,14 @@ struct Fields {
     size_in_all: u64,
 }
 
+#[derive(Deserialize)]
+#[serde(transparent)]
+struct Unchecked(#[serde(with = "Fields")] MoveLimits);
+
 /// Missing fields get their defaults. Rejects unknown fields, and a limit of 0.
 impl<'de> Deserialize<'de> for MoveLimits {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let limits = Fields::deserialize(deserializer)?;
+        let Unchecked(limits) = table(deserializer)?;
         limits.check().map_err(D::Error::custom)?;
         Ok(limits)
     }

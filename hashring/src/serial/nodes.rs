@@ -4,6 +4,7 @@ use alloc::{sync::Arc, vec::Vec};
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error};
 
+use super::settings::list;
 use crate::{
     node::{Node, Weight},
     nodes::{NodeIx, Nodes},
@@ -48,7 +49,7 @@ struct NodeRef<'a> {
 struct Complete {
     name: Arc<str>,
     weight: Weight,
-    #[serde(deserialize_with = "super::settings::list")]
+    #[serde(deserialize_with = "list")]
     path: Vec<Arc<str>>,
 }
 
@@ -72,7 +73,7 @@ impl Serialize for Nodes {
 
 impl<'de> Deserialize<'de> for Nodes {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let slots = Vec::<Option<Complete>>::deserialize(deserializer)?;
+        let slots: Vec<Option<Complete>> = list(deserializer)?;
         let slots = slots.into_iter().map(|slot| slot.map(Complete::into_node));
         Self::from_slots(slots.collect()).map_err(D::Error::custom)
     }

@@ -24,21 +24,29 @@ struct NodeFields {
     path: Vec<Arc<str>>,
 }
 
-/// `weight` and `path` may be missing. Rejects unknown fields, and in human-readable formats an empty name or failure
-/// domain. The nodes of a serialized table need all fields.
+/// `weight` and `path` may be missing. Rejects unknown fields, and in human-readable formats an empty or null name or
+/// failure domain. The nodes of a serialized table need all fields.
 impl<'de> Deserialize<'de> for Node {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let is_text = deserializer.is_human_readable();
         let NodeFields { name, weight, path } = NodeFields::deserialize(deserializer)?;
 
-        if is_text && name.is_empty() {
-            return Err(D::Error::custom("the `name` of a node is empty"));
+        if is_text && is_empty_value(&name) {
+            return Err(D::Error::custom("the `name` of a node is empty or null"));
         }
-        if is_text && path.iter().any(|domain| domain.is_empty()) {
-            return Err(D::Error::custom(format_args!("the `path` of the node {name:?} has an empty entry")));
+        if is_text && path.iter().any(|domain| is_empty_value(domain)) {
+            return Err(D::Error::custom(format_args!(
+                "the `path` of the node {name:?} has an empty or null entry"
+            )));
         }
         Ok(Self::new(name).weighing(weight).within(path))
     }
+}
+
+/// If it is asked for a string, YAML returns the text of a null. Asking for any value instead would turn a name such as
+/// `1.10` into a number.
+fn is_empty_value(text: &str) -> bool {
+    matches!(text, "" | "~" | "null")
 }
 
 #[derive(Deserialize)]

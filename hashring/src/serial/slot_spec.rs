@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error, ser::SerializeStruct as _};
 
+use super::table::table;
 use crate::{Hashing, SlotSpec};
 
 #[derive(Deserialize)]
@@ -14,6 +15,10 @@ struct Fields {
     apart: Option<u32>,
     tags: bool,
 }
+
+#[derive(Deserialize)]
+#[serde(transparent)]
+struct Unchecked(#[serde(with = "Fields")] SlotSpec);
 
 fn level<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<u32>, D::Error> {
     let is_text = deserializer.is_human_readable();
@@ -46,7 +51,7 @@ impl Serialize for SlotSpec {
 /// rejects.
 impl<'de> Deserialize<'de> for SlotSpec {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let spec = Fields::deserialize(deserializer)?;
+        let Unchecked(spec) = table(deserializer)?;
         spec.entries().map_err(D::Error::custom)?;
         Ok(spec)
     }

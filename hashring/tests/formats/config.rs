@@ -71,6 +71,12 @@ fn a_setting_below_the_last_node_is_an_error() {
 }
 
 #[test]
+fn limits_are_not_read_from_a_list_by_position() {
+    rejects::<MoveLimits>("[2, 8]", "expected a table of settings");
+    rejects::<LoadLimits>("[300, 150]", "expected a table of settings");
+}
+
+#[test]
 fn an_omitted_merge_rate_follows_the_split_rate() {
     assert_eq!(from_str::<LoadLimits>("{}").unwrap(), LoadLimits::default());
     assert_eq!(from_str::<LoadLimits>(r#"{"split_rate": 100}"#).unwrap().merge_rate, 25);

@@ -119,13 +119,17 @@ fn tables_and_plans_pass_through_javascript_unchanged() {
     check(&Progress::new(&plan));
 }
 
-/// An earlier release wrote this text.
+/// Releases before 0.2 wrote the first text, and later ones write the second.
 #[test]
 fn a_ring_with_large_numbers_is_still_read() {
     let text = r#"{"version":"ring/1","hashing":{"id":"sip13/1","key":[987654321,18446744073586094826]},"tokens":{"per_weight":160},"nodes":[{"name":"a","weight":1,"path":[]}],"given":[[0,[18446744073709551614]]]}"#;
     let mut ring = Ring::default().with_hashing(SECRET);
     ring.add_at(Node::new("a"), vec![u64::MAX - 1]).unwrap();
     assert_eq!(serde_json::from_str::<Ring>(text).unwrap(), ring);
+
+    let text = r#"{"version":"ring/1","hashing":{"id":"sip13/1","key":[987654321,"18446744073586094826"]},"tokens":{"per_weight":160},"nodes":[{"name":"a","weight":1,"path":[]}],"given":[[0,["18446744073709551614"]]]}"#;
+    assert_eq!(serde_json::from_str::<Ring>(text).unwrap(), ring);
+    assert_eq!(serde_json::to_string(&ring).unwrap(), text);
 }
 
 #[test]

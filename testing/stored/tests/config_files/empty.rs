@@ -2,6 +2,7 @@
 
 use std::{fmt::Debug, time::Duration};
 
+use quorate_hashring::{Node, Nodes, Rule, SlotSpec, plan::MoveLimits, range::LoadLimits};
 use quorate_machine::NodeId;
 use quorate_paxos::{log, registers};
 use quorate_quorum::Voters;
@@ -48,6 +49,26 @@ fn no_setting_of_raft_paxos_or_transactions_may_be_empty() {
     check(&saga::Config::new(id, Vec::new()));
     check(&saga::replicated::Settings::default());
     check(&three_phase::Config { id, nodes: vec![id], timeout: Duration::from_secs(1) });
+}
+
+#[test]
+fn no_setting_of_hashring_may_be_empty() {
+    assert_empty_values_are_errors::<Node>(&json!(Node::new("a")), &[]);
+    assert_empty_values_are_errors::<Rule>(&json!(Rule::copies(3)), &[]);
+    assert_empty_values_are_errors::<SlotSpec>(
+        &json!({ "count": 8, "copies": 3, "apart": 0, "tags": true }),
+        &[],
+    );
+    assert_empty_values_are_errors::<MoveLimits>(&json!({ "per_source": 2, "in_all": 9 }), &[]);
+    assert_empty_values_are_errors::<LoadLimits>(&json!(LoadLimits::default()), &[]);
+
+    for empty in ["", "~", "null"] {
+        assert!(yaml_serde::from_str::<Node>(&format!("name: a\npath:\n- {empty}")).is_err(), "{empty:?}");
+    }
+    assert!(yaml_serde::from_str::<Vec<Nodes>>("-").is_err());
+    assert!(yaml_serde::from_str::<Vec<SlotSpec>>("-").is_err());
+    assert!(yaml_serde::from_str::<Vec<MoveLimits>>("-").is_err());
+    assert!(yaml_serde::from_str::<Vec<LoadLimits>>("-").is_err());
 }
 
 #[test]

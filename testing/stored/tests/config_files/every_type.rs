@@ -156,14 +156,12 @@ fn clocks() {
 
 #[test]
 fn hashring() {
-    check_table::<SlotSpec>(
-        &json!({ "hashing": { "id": "sip13/1", "key": [1, 2] }, "copies": 3, "apart": 0 }),
-    );
+    check::<SlotSpec>(&json!({ "hashing": { "id": "sip13/1", "key": [1, 2] }, "copies": 3, "apart": 0 }));
     check_table::<Hashing>(&json!({ "id": "redis-slot/1" }));
     check_table::<Node>(&json!({ "name": "a", "weight": 2 }));
     check_table::<Rule>(&json!({ "copies": 3, "limits": [[0, "Even"]] }));
-    check_table::<MoveLimits>(&json!({ "per_source": 3, "size_in_all": 1_000 }));
-    check_table::<LoadLimits>(&json!({ "window": millis(700) }));
+    check::<MoveLimits>(&json!({ "per_source": 3, "size_in_all": 1_000 }));
+    check::<LoadLimits>(&json!({ "window": millis(700) }));
     check::<LoadFactor>(&json!(125));
     check::<MaglevSize>(&json!(251));
     check::<RingDialect>(&json!("twemproxy"));

@@ -3,8 +3,7 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use quorate_hashring::{
-    Hashing, MaglevSize, Node, Ring, RingDialect, Rule, SlotSpec, Weight, bounded::LoadFactor,
-    range::LoadLimits,
+    Hashing, MaglevSize, Node, Ring, RingDialect, Weight, bounded::LoadFactor, range::LoadLimits,
 };
 use quorate_machine::{Chance, NodeId};
 use quorate_phi_detector::{
@@ -162,13 +161,9 @@ fn a_ring_is_read_as_yaml_and_ron_write_it() {
 }
 
 #[test]
-fn an_empty_setting_of_hashring_is_an_error() {
-    for file in ["name:", "name: a\npath:", "name: a\npath:\n-", "name: a\nweight:"] {
-        assert!(yaml_serde::from_str::<Node>(file).is_err(), "{file}");
-    }
-    assert!(yaml_serde::from_str::<Rule>("copies: 3\nlimits:").is_err());
-    assert!(yaml_serde::from_str::<SlotSpec>("copies: 3\napart:").is_err());
-    assert!(yaml_serde::from_str::<LoadLimits>("merge_rate:").is_err());
+fn a_number_in_yaml_names_a_node_by_its_text() {
+    let node: Node = yaml_serde::from_str("name: 0x10\npath: [1.10]").unwrap();
+    assert_eq!(node, Node::new("0x10").within(["1.10"]));
 }
 
 #[test]
