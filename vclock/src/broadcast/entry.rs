@@ -34,7 +34,7 @@ pub enum Content {
 pub type Entry = CausalMessage<Origin, Content>;
 
 /// Maximum encoded size of a clock's entry: three numbers.
-const CLOCK_ENTRY_BYTES: usize = 30;
+pub(super) const CLOCK_ENTRY_BYTES: usize = 30;
 
 pub(super) fn clock_bytes(clock: &VClock<Origin>) -> usize {
     10 + clock.len() * CLOCK_ENTRY_BYTES

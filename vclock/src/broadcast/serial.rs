@@ -6,7 +6,7 @@ use core::{fmt, time::Duration};
 use quorate_machine::{NodeId, settings::FileDuration};
 use serde::{
     Deserialize, Deserializer, Serialize, Serializer,
-    de::{Error as _, SeqAccess, Visitor, value::SeqAccessDeserializer},
+    de::{Error, SeqAccess, Unexpected, Visitor, value::SeqAccessDeserializer},
 };
 
 use super::{Config, Entry, Image, Origin, RecordError, Snapshot};
@@ -88,6 +88,12 @@ impl<'de> Visitor<'de> for NodesVisitor {
     fn visit_seq<A: SeqAccess<'de>>(self, ids: A) -> Result<Nodes, A::Error> {
         Vec::deserialize(SeqAccessDeserializer::new(ids)).map(Nodes)
     }
+
+    /// An environment variable has the ids as text, separated by commas.
+    fn visit_str<E: Error>(self, text: &str) -> Result<Nodes, E> {
+        let ids: Result<Vec<NodeId>, _> = text.split(',').map(|id| id.trim().parse()).collect();
+        ids.map(Nodes).map_err(|_| E::invalid_value(Unexpected::Str(text), &self))
+    }
 }
 
 impl Serialize for Config {
@@ -114,8 +120,9 @@ impl<'de> Deserialize<'de> for Config {
         config.snapshot_bytes_max = given.snapshot_bytes_max.unwrap_or(config.snapshot_bytes_max);
         config.members_max = given.members_max.unwrap_or(config.members_max);
 
-        // The default of each of these follows the settings above it.
-        config.origins_max = given.origins_max.unwrap_or(config.default_origins_max());
+        // The default of each of these follows the settings before it.
+        let origins_max = config.default_origins_max(given.batch_bytes_max, given.store_bytes_max);
+        config.origins_max = given.origins_max.unwrap_or(origins_max);
         config.batch_bytes_max = given.batch_bytes_max.unwrap_or(config.default_batch_bytes_max());
         config.store_bytes_max = given.store_bytes_max.unwrap_or(config.default_store_bytes_max());
 

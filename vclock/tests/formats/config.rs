@@ -52,6 +52,32 @@ fn an_omitted_limit_follows_those_that_it_depends_on() {
 }
 
 #[test]
+fn an_omitted_limit_does_not_rise_beyond_a_given_one() {
+    let origins_max = |limit: &str| {
+        let config = read(&format!(r#", "payload_bytes_max": 100, "members_max": 2000, {limit}"#));
+        config.unwrap().origins_max
+    };
+
+    assert_eq!(origins_max(r#""batch_bytes_max": 30914"#), 1024);
+    assert_eq!(origins_max(r#""batch_bytes_max": 32768"#), 1085);
+    assert_eq!(origins_max(r#""batch_bytes_max": 65536"#), 2000);
+    assert_eq!(origins_max(r#""store_bytes_max": 131072000"#), 1085);
+    assert_eq!(origins_max(r#""store_bytes_max": 262144000"#), 2000);
+}
+
+#[test]
+fn a_list_of_ids_may_be_the_text_of_an_environment_variable() {
+    let contacts = |text: &str| read(&format!(r#", "contacts": "{text}""#)).map(|config| config.contacts);
+
+    assert_eq!(contacts("7"), Ok(vec![NodeId(7)]));
+    assert_eq!(contacts("7,8, 9"), Ok(vec![NodeId(7), NodeId(8), NodeId(9)]));
+    for text in ["", " ", "7,", ",7", "7,,8", "7 8", "off"] {
+        let error = contacts(text).unwrap_err();
+        assert!(error.contains("a list of node ids"), "{text:?}: {error}");
+    }
+}
+
+#[test]
 fn an_empty_value_is_an_error() {
     let defaults = serde_json::to_value(read("").unwrap()).unwrap();
     for field in defaults.as_object().unwrap().keys() {
