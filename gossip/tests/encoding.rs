@@ -102,3 +102,33 @@ fn only_one_whole_message_with_the_same_label_is_decoded() {
     }
     assert_eq!(Message::from_bytes("", &message().to_bytes("shop")), Err(DecodeError::Malformed));
 }
+
+/// While a group changes its label, its members decode with two. The empty label has no bytes that mark it.
+#[test]
+fn no_datagram_is_decoded_with_another_label() {
+    const LABELS: [&str; 6] = ["", "a", "ab", "abc", "a\0", "é"];
+
+    let mut lab: Lab<Gossip> = Lab::new();
+    lab.lose(|_, _, message| {
+        for sent_with in LABELS {
+            let datagram = message.to_bytes(sent_with);
+            for label in LABELS {
+                let is_decoded = Message::from_bytes(label, &datagram).is_ok();
+                assert_eq!(is_decoded, label == sent_with, "{sent_with:?} as {label:?}: {message:?}");
+            }
+        }
+        false
+    });
+
+    route(&mut lab, 2);
+    for id in 1..=4 {
+        start(&mut lab, id, id, 1);
+        lab.run(2 * SECOND);
+        lab.submit(NodeId(id), Command::Set { key: "key".into(), value: Some("value".into()) });
+        lab.submit(NodeId(id), Command::Tell("hint".into()));
+    }
+    lab.run(10 * SECOND);
+    lab.crash(NodeId(4));
+    lab.run(30 * SECOND);
+    assert_eq!(lab.node(NodeId(1)).expect("it runs").peers().count(), 2);
+}

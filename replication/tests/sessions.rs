@@ -239,3 +239,48 @@ pub(crate) fn a_merged_token_knows_what_either_has_dropped() {
     let outcome = lab.run(1, put("0", Some("new"), Copies::One, &seen), &[1]);
     assert_eq!(refusal(&outcome), Some(Refusal::Unread));
 }
+
+#[test]
+fn a_long_session_creates_keys_without_reading_them_and_its_token_stops_growing() {
+    let mut lab = Lab::new(1);
+    let mut seen = read_100_keys(&mut lab);
+    for key in 100..400 {
+        seen = lab.write(1, put(key.to_string(), Some("new"), Copies::One, &seen));
+        assert!(seen.to_bytes().len() < 1_000, "key {key}");
+    }
+}
+
+#[test]
+fn the_merged_token_of_an_old_read_saves_a_second_read() {
+    let mut lab = Lab::new(1);
+    let mut seen = read_100_keys(&mut lab);
+    let mut reads = Vec::new();
+    for key in (0..100).map(|key| key.to_string()) {
+        seen = read_on(&mut lab, &key, &seen);
+        reads.push((key, seen.clone()));
+    }
+
+    for (key, read) in reads {
+        seen.merge(&read);
+        seen = lab.write(1, put(key.clone(), Some("new"), Copies::One, &seen));
+        assert_eq!(lab.store(1).versions(key.as_bytes()).len(), 1, "key {key}");
+    }
+}
+
+/// The write goes to another node than the read, and each node has accepted a concurrent write of the key meanwhile.
+#[test]
+fn a_write_after_a_read_of_its_key_succeeds_while_others_write_it() {
+    let mut lab = Lab::with(3, |config| config.siblings_max = 1_000);
+    let mut seen = read_100_keys(&mut lab);
+    for key in (0..100).map(|key| key.to_string()) {
+        seen = read_on(&mut lab, &key, &seen);
+        for id in NODES {
+            lab.run(id, put(key.clone(), Some("concurrent"), Copies::All, &nobody()), &NODES);
+        }
+
+        let outcome = lab.run(2, put(key.clone(), Some("new"), Copies::All, &seen), &NODES);
+        let Event::Stored { seen: next, .. } = outcome else { panic!("key {key}: {outcome:?}") };
+        seen = next;
+        assert_eq!(lab.store(2).versions(key.as_bytes()).len(), 4, "key {key}");
+    }
+}
