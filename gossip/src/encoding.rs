@@ -24,8 +24,8 @@ impl Message {
     /// The label keeps two groups apart when one reuses an address of the other. It is not a secret, and authenticates
     /// nothing. An empty label takes no bytes, and is for transports that keep groups apart themselves.
     ///
-    /// The message takes at most [`Config::message_bytes_max`](crate::Config::message_bytes_max), and the label with its
-    /// length precedes it.
+    /// The label and its length precede the message, and do not count towards
+    /// [`Config::message_bytes_max`](crate::Config::message_bytes_max).
     ///
     /// ```
     /// # use quorate_gossip::{Builder, Command, DecodeError, Effect, Message, NodeId, Seed, Stepper, Time};
