@@ -41,7 +41,8 @@ pub struct ConfigFile {
 /// - `election_timeout` scales the other timeouts like [`Config::with_election_timeout`].
 /// - A `batch_bytes_max` below its default limits proposals and snapshot chunks like
 ///   [`Builder::max_message_bytes`](crate::Builder::max_message_bytes).
-/// - `batch_bytes_max` rises with the largest proposal or chunk.
+/// - `batch_bytes_max` rises if the largest proposal or chunk would not fit. It must be the same on all nodes, so give
+///   them all the same sizes.
 impl<'de> Deserialize<'de> for Config {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let mut file = ConfigFile::deserialize(deserializer)?;
@@ -55,20 +56,29 @@ impl ConfigFile {
     /// The settings of the file, with this identity.
     pub fn for_node(self, id: NodeId, voters: Voters) -> Config {
         let mut default = Config::new(id, voters);
-        let overhead_bytes = default.batch_bytes_max - default.proposal_bytes_max;
+        let usual_proposal_bytes = default.proposal_bytes_max;
+        let overhead_bytes = default.batch_bytes_max - usual_proposal_bytes;
         if let Some(FileDuration(timeout)) = self.election_timeout.0 {
             default = default.with_election_timeout(timeout);
         }
+
+        let given_part_bytes = self.snapshot_part_bytes_max.0;
+        default.snapshot_part_bytes_max = given_part_bytes.unwrap_or(default.snapshot_part_bytes_max);
         if let Some(bytes) = self.batch_bytes_max.0
             && bytes < default.batch_bytes_max
         {
             default = default.with_max_message_bytes(bytes);
         }
 
-        let proposal_bytes_max = self.proposal_bytes_max.or(default.proposal_bytes_max);
-        let snapshot_part_bytes_max = self.snapshot_part_bytes_max.or(default.snapshot_part_bytes_max);
-        let batch_bytes_needed =
-            proposal_bytes_max.max(snapshot_part_bytes_max).saturating_add(overhead_bytes);
+        let proposal_bytes_max =
+            self.proposal_bytes_max.or(default.proposal_bytes_max.min(usual_proposal_bytes));
+        let snapshot_part_bytes_max = given_part_bytes.unwrap_or(default.snapshot_part_bytes_max);
+
+        // All nodes need the same limit, so it keeps its default as long as that is enough.
+        let largest = proposal_bytes_max.max(snapshot_part_bytes_max);
+        if largest > default.batch_bytes_max.saturating_sub(Config::BATCH_OVERHEAD_BYTES) {
+            default.batch_bytes_max = largest.saturating_add(overhead_bytes);
+        }
 
         Config {
             id: default.id,
@@ -79,7 +89,7 @@ impl ConfigFile {
             outcome_timeout: self.outcome_timeout.or(default.outcome_timeout),
             lease_reads: self.lease_reads.or(default.lease_reads),
             proposal_bytes_max,
-            batch_bytes_max: self.batch_bytes_max.or(default.batch_bytes_max.max(batch_bytes_needed)),
+            batch_bytes_max: self.batch_bytes_max.or(default.batch_bytes_max),
             batch_entries_max: self.batch_entries_max.or(default.batch_entries_max),
             inflight_messages_max: self.inflight_messages_max.or(default.inflight_messages_max),
             inflight_bytes_max: self.inflight_bytes_max.or(default.inflight_bytes_max),

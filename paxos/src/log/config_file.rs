@@ -34,7 +34,8 @@ struct ConfigFile {
 /// - `election_timeout` scales the other timeouts like [`Config::with_election_timeout`].
 /// - A `batch_bytes_max` below its default limits proposals and snapshot chunks like
 ///   [`Config::with_max_message_bytes`].
-/// - `batch_bytes_max` rises with the largest proposal or chunk.
+/// - `batch_bytes_max` rises if the largest proposal or chunk would not fit. It must be the same on all nodes, so give
+///   them all the same sizes.
 impl<'de> Deserialize<'de> for Config {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let mut file = ConfigFile::deserialize(deserializer)?;
@@ -47,20 +48,29 @@ impl<'de> Deserialize<'de> for Config {
 impl ConfigFile {
     fn for_node(self, id: NodeId, voters: Voters) -> Config {
         let mut default = Config::new(id, voters);
-        let overhead_bytes = default.batch_bytes_max - default.proposal_bytes_max;
+        let usual_proposal_bytes = default.proposal_bytes_max;
+        let overhead_bytes = default.batch_bytes_max - usual_proposal_bytes;
         if let Some(FileDuration(timeout)) = self.election_timeout.0 {
             default = default.with_election_timeout(timeout);
         }
+
+        let given_part_bytes = self.snapshot_part_bytes_max.0;
+        default.snapshot_part_bytes_max = given_part_bytes.unwrap_or(default.snapshot_part_bytes_max);
         if let Some(bytes) = self.batch_bytes_max.0
             && bytes < default.batch_bytes_max
         {
             default = default.with_max_message_bytes(bytes);
         }
 
-        let proposal_bytes_max = self.proposal_bytes_max.or(default.proposal_bytes_max);
-        let snapshot_part_bytes_max = self.snapshot_part_bytes_max.or(default.snapshot_part_bytes_max);
-        let batch_bytes_needed =
-            proposal_bytes_max.max(snapshot_part_bytes_max).saturating_add(overhead_bytes);
+        let proposal_bytes_max =
+            self.proposal_bytes_max.or(default.proposal_bytes_max.min(usual_proposal_bytes));
+        let snapshot_part_bytes_max = given_part_bytes.unwrap_or(default.snapshot_part_bytes_max);
+
+        // All nodes need the same limit, so it keeps its default as long as that is enough.
+        let largest = proposal_bytes_max.max(snapshot_part_bytes_max);
+        if largest > default.payload_bytes_max() {
+            default.batch_bytes_max = largest.saturating_add(overhead_bytes);
+        }
 
         Config {
             id: default.id,
@@ -70,7 +80,7 @@ impl ConfigFile {
             disk_timeout: self.disk_timeout.or(default.disk_timeout),
             outcome_timeout: self.outcome_timeout.or(default.outcome_timeout),
             proposal_bytes_max,
-            batch_bytes_max: self.batch_bytes_max.or(default.batch_bytes_max.max(batch_bytes_needed)),
+            batch_bytes_max: self.batch_bytes_max.or(default.batch_bytes_max),
             batch_entries_max: self.batch_entries_max.or(default.batch_entries_max),
             inflight_bytes_max: self.inflight_bytes_max.or(default.inflight_bytes_max),
             log_bytes_max: self.log_bytes_max.or(default.log_bytes_max),

@@ -47,7 +47,12 @@ fn a_duration_is_read_exactly() {
         (json!("2d"), Duration::from_hours(48)),
         (json!("1m30s"), Duration::from_secs(90)),
         (json!("1d 12h"), Duration::from_hours(36)),
+        (json!("1.5m"), Duration::from_secs(90)),
+        (json!("00:05:00"), Duration::from_mins(5)),
+        (json!("36500d"), Duration::from_hours(36_500 * 24)),
+        (json!(format!("{:?}", Duration::from_nanos(1_500))), Duration::from_nanos(1_500)),
         (json!({ "secs": 1, "nanos": 2 }), Duration::new(1, 2)),
+        (json!({ "secs": i64::MAX, "nanos": 0 }), Duration::from_secs(i64::MAX.unsigned_abs())),
     ];
     for loader in LOADERS {
         for (value, duration) in &cases {
@@ -60,8 +65,10 @@ fn a_duration_is_read_exactly() {
 #[test]
 fn the_error_of_a_duration_shows_the_form() {
     let malformed = ["", "s", "500", "-1s", "1.+5s", "1.s", "1,500ms", "1e3s", "1M", "1mo", "150-300ms"];
-    let out_of_range = ["0.5ns", "18446744073709551616s", "99999999999999999999999999999999999d"];
-    let texts = malformed.into_iter().chain(out_of_range).map(Value::from);
+    let ambiguous = ["1m30", "05:00", "1 500ms", "150ms 300ms", "1s-2s", "1y", "P1M", "1s ago", "-PT1S"];
+    let out_of_range =
+        ["0.5ns", "18446744073709551615s", "999999999999.5h", "99999999999999999999999999999999999d"];
+    let texts = malformed.into_iter().chain(ambiguous).chain(out_of_range).map(Value::from);
 
     for value in texts.chain([json!(500), json!(0.5), json!([150, 300])]) {
         for loader in LOADERS {

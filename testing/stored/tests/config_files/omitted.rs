@@ -2,12 +2,12 @@
 
 use std::{fmt::Debug, time::Duration};
 
-use quorate_machine::NodeId;
+use quorate_machine::{Durable, Lab, NodeId};
 use quorate_paxos::{log, registers};
 use quorate_quorum::Voters;
-use quorate_raft::Builder;
+use quorate_raft::{Builder, RaftNode};
 use quorate_txn::commit;
-use serde::de::DeserializeOwned;
+use serde::{Serialize, de::DeserializeOwned};
 use serde_json::{Value, json};
 
 use super::loaders::{LOADERS, Loader};
@@ -48,6 +48,62 @@ fn an_election_timeout_scales_the_other_timeouts() {
     }
 }
 
+/// The events of three nodes whose syncs take 1.2 s. Their files set only an election timeout of 5 s.
+fn events_on_slow_disks<M: Durable>(
+    read: fn(&Value) -> M::Config,
+    commands: [M::Command; 2],
+) -> impl Iterator<Item = M::Event> {
+    let mut lab = Lab::<M>::new();
+    for id in 1..=3 {
+        let file = json!({ "id": id, "voters": [1, 2, 3], "election_timeout": "5s" });
+        assert!(lab.start(NodeId(id), read(&file)).is_ok());
+        lab.delay_disk(NodeId(id), Duration::from_millis(1_200));
+    }
+
+    for command in commands {
+        lab.submit(ID, command);
+        lab.run(60 * SECOND);
+    }
+    lab.take_events().into_iter().map(|(_, event)| event)
+}
+
+#[test]
+fn a_long_election_timeout_is_enough_for_slow_disks() {
+    let read = |file: &Value| Builder::from(Loader::Toml.load::<quorate_raft::Config>(file).unwrap());
+    let commands = [quorate_raft::Command::NewCluster, quorate_raft::Command::Propose("x".into())];
+    let mut events = events_on_slow_disks::<RaftNode>(read, commands);
+    assert!(events.any(|event| matches!(event, quorate_raft::Event::Proposed { .. })));
+
+    let read = |file: &Value| Loader::Toml.load(file).unwrap();
+    let commands = [log::Command::NewCluster, log::Command::Propose("x".into())];
+    let mut events = events_on_slow_disks::<log::Log>(read, commands);
+    assert!(events.any(|event| matches!(event, log::Event::Proposed { .. })));
+}
+
+/// `batch_bytes_max` must be the same on all nodes, also while some run 0.1.13, which gave each omitted size its default.
+#[test]
+fn sizes_that_fit_the_defaults_change_no_other_size() {
+    fn check<T: Serialize + DeserializeOwned>(default: &T, sizes: &Value) {
+        let mut expected = json!(default);
+        expected.as_object_mut().unwrap().extend(sizes.as_object().unwrap().clone());
+
+        let config: T = Loader::Toml.load(&with_identity(sizes.clone())).unwrap();
+        assert_eq!(json!(config), expected, "{sizes}");
+    }
+
+    for sizes in [
+        json!({ "proposal_bytes_max": 1_050_000 }),
+        json!({ "proposal_bytes_max": 1_052_480 }),
+        json!({ "snapshot_part_bytes_max": 1_050_000 }),
+        json!({ "batch_bytes_max": 1_050_000 }),
+        json!({ "batch_bytes_max": 300_000, "proposal_bytes_max": 1_000 }),
+        json!({ "batch_bytes_max": 60_000, "proposal_bytes_max": 1_000, "snapshot_part_bytes_max": 1_000 }),
+    ] {
+        check(&quorate_raft::Config::new(ID, voters()), &sizes);
+        check(&log::Config::new(ID, voters()), &sizes);
+    }
+}
+
 #[test]
 fn a_small_batch_limits_proposals_and_chunks() {
     let file = with_identity(json!({ "batch_bytes_max": 60_000 }));
@@ -68,9 +124,15 @@ fn a_large_batch_leaves_the_limit_of_proposals() {
 #[test]
 fn a_batch_fits_the_largest_proposal_and_chunk() {
     for field in ["proposal_bytes_max", "snapshot_part_bytes_max"] {
-        let file = with_identity(json!({ field: 4 << 20 }));
-        assert_eq!(Loader::Toml.load::<quorate_raft::Config>(&file).unwrap().validate(), Ok(()), "{field}");
-        assert_eq!(Loader::Toml.load::<log::Config>(&file).unwrap().validate(), Ok(()), "{field}");
+        for bytes in [1_052_480, 1_052_481, 4 << 20] {
+            let file = with_identity(json!({ field: bytes }));
+            assert_eq!(
+                Loader::Toml.load::<quorate_raft::Config>(&file).unwrap().validate(),
+                Ok(()),
+                "{file}"
+            );
+            assert_eq!(Loader::Toml.load::<log::Config>(&file).unwrap().validate(), Ok(()), "{file}");
+        }
     }
 }
 
