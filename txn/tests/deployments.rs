@@ -78,9 +78,8 @@ pub(crate) fn a_node_that_decodes_only_part_of_a_value_does_not_start() {
     assert_rejected::<Order, WithoutAmount>();
 }
 
-/// postcard would read the first character.
 #[test]
-pub(crate) fn a_node_that_would_cut_a_string_to_a_char_does_not_start() {
+fn a_node_that_would_cut_a_string_to_a_char_does_not_start() {
     for (text, starts) in [("€", true), ("EUR", false)] {
         let old = script::<String, ()>(false);
         let mut driver = Driver::new(config(old.plan()));

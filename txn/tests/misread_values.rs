@@ -188,7 +188,7 @@ pub(crate) fn a_member_that_is_read_in_the_place_of_another_is_rejected() {
 }
 
 #[test]
-pub(crate) fn a_string_that_is_read_as_a_char_is_rejected() {
+fn a_string_that_is_read_as_a_char_is_rejected() {
     fn symbol<'de, D: Deserializer<'de>>(from: D) -> Result<String, D::Error> {
         char::deserialize(from).map(String::from)
     }
@@ -202,7 +202,5 @@ pub(crate) fn a_string_that_is_read_as_a_char_is_rejected() {
 
     assert_rejected(&Currency("EUR".into()));
     assert_rejected(&vec![Currency("€".into()), Currency("EUR".into())]);
-
-    // This keeps the size, so the check of a restart would accept it.
     assert_rejected(&vec![Padded("$".into()), Padded("EUR".into())]);
 }
