@@ -54,7 +54,7 @@ pub(crate) fn compare<S: StateMachine>(
     part_bytes_max: usize,
 ) -> Result<(), Unreadable> {
     let own = write_state_as(Encoding::Names, state, part_bytes_max)?;
-    let original = match postcard::from_bytes(stored)? {
+    let original = match postcard::from_bytes(stored).map_err(Unreadable::from_postcard)? {
         Stored::Checksum(sum) if sum == checksum(&own)? => return Ok(()),
         Stored::Checksum(_) => return Err(Unreadable::because("its checksum differs")),
         Stored::Snapshot(original) if original == own => return Ok(()),
