@@ -83,7 +83,7 @@ impl Node {
             let member = builder.clone().start(image, Seed::random(), Time::ZERO)?;
             let checkpoint = checkpoint_of(&member)?.iter().map(Vec::len).sum();
             wal_sizes.insert(group, WalSize { current, checkpoint });
-            fleet.insert(group, member)?;
+            fleet.try_insert(group, member)?;
         }
 
         Ok(Self {

@@ -75,7 +75,7 @@ fn a_queue_that_is_never_empty_reuses_its_memory() {
 fn a_fleet_frees_what_a_burst_has_left() {
     let mut fleet = Fleet::new();
     let mut out = Outbox::new();
-    assert!(fleet.insert(1, Note::default()).is_ok());
+    assert!(fleet.try_insert(1, Note::default()).is_ok());
     for _ in 0..ROUNDS {
         let message = Keyed { key: 1, inner: "stored" };
         fleet.step(Time::ZERO, Input::Receive { from: NodeId(2), message }, &mut out);

@@ -115,7 +115,7 @@ fn acts_like_its_members(steps: Vec<Step>) -> bool {
     let mut fleet: Fleet<u8, Member> = Fleet::new();
     let mut alone: BTreeMap<u8, Member> = BTreeMap::new();
     for key in 0..4 {
-        assert!(fleet.insert(key, Member::default()).is_ok());
+        assert!(fleet.try_insert(key, Member::default()).is_ok());
         alone.insert(key, Member::default());
     }
 
@@ -214,7 +214,7 @@ fn a_fleet_acts_like_its_members() {
 fn messages_for_unknown_members_are_counted() {
     let mut fleet: Fleet<u8, Member> = Fleet::default();
     let mut out = Outbox::new();
-    assert!(fleet.is_empty() && fleet.insert(1, Member::default()).is_ok());
+    assert!(fleet.is_empty() && fleet.try_insert(1, Member::default()).is_ok());
     fleet.step(Time::ZERO, Input::Submit { tag: Tag(1), command: Keyed { key: 1, inner: 5 } }, &mut out);
     assert_eq!((fleet.len(), fleet.deadline()), (1, Some(Time::from_nanos(5))));
     assert_eq!((fleet.is_empty(), fleet.strays()), (false, 0));
@@ -255,21 +255,21 @@ fn a_fleet_recovers_from_its_records() {
 #[test]
 fn a_new_member_does_not_inherit_the_records_of_a_removed_one() {
     let mut fleet = Fleet::new();
-    fleet.insert(1, Member { seen: 5, ..Member::default() }).unwrap();
-    fleet.insert(2, Member::default()).unwrap();
+    fleet.try_insert(1, Member { seen: 5, ..Member::default() }).unwrap();
+    fleet.try_insert(2, Member::default()).unwrap();
 
-    let rejected = fleet.insert(1, Member { seen: 7, ..Member::default() }).unwrap_err();
+    let rejected = fleet.try_insert(1, Member { seen: 7, ..Member::default() }).unwrap_err();
     assert_eq!((rejected.key, rejected.member.seen), (1, 7));
     assert!(rejected.to_string().starts_with("the key 1 belongs to another member"), "{rejected}");
     fleet.release(&1);
     assert_eq!(fleet.remove(&1).map(|member| member.seen), Some(5));
-    assert!(fleet.clone().insert(1, Member::default()).is_err());
-    assert!(fleet.insert(1, Member::default()).is_err(), "only a release after the removal counts");
+    assert!(fleet.clone().try_insert(1, Member::default()).is_err());
+    assert!(fleet.try_insert(1, Member::default()).is_err(), "only a release after the removal counts");
 
     fleet.remove(&2);
     fleet.release(&1);
-    assert!(fleet.insert(1, Member::default()).is_ok());
-    assert!(fleet.insert(2, Member::default()).is_err());
+    assert!(fleet.try_insert(1, Member::default()).is_ok());
+    assert!(fleet.try_insert(2, Member::default()).is_err());
 }
 
 #[test]
@@ -283,8 +283,8 @@ fn an_event_has_the_tag_of_its_command() {
 fn a_partial_message_reaches_the_members_that_have_a_deadline() {
     let peer = NodeId(2);
     let mut fleet = Fleet::new();
-    fleet.insert("idle", Member::default()).unwrap();
-    fleet.insert("waiting", Member { at: Some(Time::from_nanos(50)), ..Member::default() }).unwrap();
+    fleet.try_insert("idle", Member::default()).unwrap();
+    fleet.try_insert("waiting", Member { at: Some(Time::from_nanos(50)), ..Member::default() }).unwrap();
     let mut node = Stepper::new(fleet);
 
     let now = Time::from_nanos(10);
@@ -300,7 +300,7 @@ fn the_digest_covers_the_keys_and_the_members_and_separates_them() {
     let digest = |members: &[(u64, &[u64])]| {
         let mut fleet = Fleet::new();
         for &(key, records) in members {
-            fleet.insert(key, Probe { records: records.to_vec(), ..Probe::default() }).unwrap();
+            fleet.try_insert(key, Probe { records: records.to_vec(), ..Probe::default() }).unwrap();
         }
         harness::digest(&fleet)
     };
@@ -312,11 +312,23 @@ fn the_digest_covers_the_keys_and_the_members_and_separates_them() {
 }
 
 #[test]
+fn the_digest_covers_a_removed_key_until_it_is_released() {
+    let mut fleet = Fleet::new();
+    let empty = harness::digest(&fleet);
+    fleet.try_insert(1, Probe::default()).unwrap();
+    fleet.remove(&1);
+    assert_ne!(harness::digest(&fleet), empty);
+
+    fleet.release(&1);
+    assert_eq!(harness::digest(&fleet), empty);
+}
+
+#[test]
 fn every_member_learns_that_checkpoints_will_be_taken() {
     let mut fleet = Fleet::new();
-    fleet.insert(1, Probe::default()).unwrap();
-    fleet.insert(2, Probe::default()).unwrap();
+    fleet.try_insert(1, Probe::default()).unwrap();
+    fleet.try_insert(2, Probe::default()).unwrap();
     fleet.expect_checkpoints();
-    fleet.insert(3, Probe::default()).unwrap();
+    fleet.try_insert(3, Probe::default()).unwrap();
     assert!(fleet.iter().all(|(_, member)| member.expects_checkpoints));
 }

@@ -147,7 +147,7 @@ fn debug_output_is_short() {
 fn debug_output_shows_what_a_wrapper_holds() {
     let probe = Probe::default();
     let mut fleet = Fleet::new();
-    fleet.insert(1, probe.clone()).unwrap();
+    fleet.try_insert(1, probe.clone()).unwrap();
     let mut node = Stepper::new(Pair::new(probe.clone(), fleet));
     for _ in 0..2 {
         node.receive(Time::ZERO, NodeId(2), Either::First(0));

@@ -92,7 +92,7 @@ fn a_token_of_another_store_replaces_no_unread_value() {
             let mut stores = Fleet::new();
             for key in [0, 1] {
                 let store = Store::recover(Config::new(id, IDS), Image::default(), seed.derive(), now);
-                stores.insert(key, store.unwrap()).unwrap();
+                stores.try_insert(key, store.unwrap()).unwrap();
             }
             Ok(stores)
         };

@@ -111,7 +111,7 @@ impl Node {
     /// Adds or replaces a replica.
     pub(super) fn set_group(&mut self, id: GroupId, group: Group) {
         self.remove_group(id);
-        let inserted = self.groups.insert(id, group);
+        let inserted = self.groups.try_insert(id, group);
         debug_assert!(inserted.is_ok(), "the id has been released");
     }
 
