@@ -6,7 +6,6 @@ mod options;
 
 use std::{
     future::pending,
-    hint,
     io::{self, IsTerminal as _, Read as _},
     process::ExitCode,
     thread,
@@ -106,15 +105,13 @@ fn role_line(id: u64, view: RoleView) -> String {
 
 /// Makes the allocator return free memory to the system, even while the node is idle.
 ///
-/// The allocator returns pages a second after they became free, but only when it frees another page. So this
-/// task repeatedly allocates and frees a block that is large enough to have a page of its own.
+/// By itself, it does that only after thousands of further allocations.
 async fn release_free_memory() {
     const INTERVAL: Duration = Duration::from_millis(500);
-    const BLOCK_BYTES: usize = 8 << 20;
 
     loop {
         tokio::time::sleep(INTERVAL).await;
-        drop(hint::black_box(Vec::<u8>::with_capacity(BLOCK_BYTES)));
+        mimalloc::collect(false);
     }
 }
 
