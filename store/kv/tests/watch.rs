@@ -161,19 +161,48 @@ async fn clients_of_three_nodes_lose_no_update() {
     assert_eq!(stores[1], stores[2], "nodes differ in what has changed");
 }
 
+/// A WATCH of a key that fits into a log entry only once.
+fn watch_long_key(letter: &str) -> String {
+    format!("*2\r\n$5\r\nWATCH\r\n$600000\r\n{}\r\n", letter.repeat(600_000))
+}
+
 #[tokio::test]
 async fn watched_keys_that_exceed_a_log_entry_are_rejected() {
     let (node, _directory) = start(|_| {}).await;
     let mut client = connect(&node).await;
-    let watch = |key: &str| format!("*2\r\n$5\r\nWATCH\r\n$600000\r\n{}\r\n", key.repeat(600_000));
-    expect(&mut client, watch("a").as_bytes(), b"+OK\r\n").await;
+    expect(&mut client, watch_long_key("a").as_bytes(), b"+OK\r\n").await;
 
     let rejected = b"-ERR the watched keys do not fit into one log entry\r\n";
-    expect(&mut client, watch("b").as_bytes(), rejected).await;
+    expect(&mut client, watch_long_key("b").as_bytes(), rejected).await;
+
+    expect(&mut client, b"UNWATCH\r\n", b"+OK\r\n").await;
+    expect(&mut client, watch_long_key("a").as_bytes(), b"+OK\r\n").await;
     let set =
         format!("MULTI\r\n*3\r\n$3\r\nSET\r\n$1\r\na\r\n$600000\r\n{}\r\nEXEC\r\n", "x".repeat(600_000));
     let expected = b"+OK\r\n+QUEUED\r\n-EXECABORT Transaction discarded because of: it does not fit into one log entry\r\n";
     expect(&mut client, set.as_bytes(), expected).await;
     expect(&mut client, b"GET a\r\nMULTI\r\nEXEC\r\n", b"$-1\r\n+OK\r\n*0\r\n").await;
+    node.stop().await.unwrap();
+}
+
+#[tokio::test]
+pub(crate) async fn exec_does_not_run_after_a_failed_watch() {
+    let (node, _directory) = start(|_| {}).await;
+    let mut client = connect(&node).await;
+
+    for (next, reply, exec_reply) in [
+        ("PING", "+PONG", "-EXECABORT Transaction discarded because of: a WATCH has failed"),
+        ("WATCH n", "+OK", "*-1"),
+        ("UNWATCH", "+OK", "*1\r\n:1"),
+    ] {
+        expect(&mut client, watch_long_key("a").as_bytes(), b"+OK\r\n").await;
+        let rejected = b"-ERR the watched keys do not fit into one log entry\r\n";
+        expect(&mut client, watch_long_key("b").as_bytes(), rejected).await;
+
+        let sent = format!("{next}\r\nMULTI\r\nINCR n\r\nEXEC\r\n");
+        let expected = format!("{reply}\r\n+OK\r\n+QUEUED\r\n{exec_reply}\r\n");
+        expect(&mut client, sent.as_bytes(), expected.as_bytes()).await;
+    }
+
     node.stop().await.unwrap();
 }
