@@ -27,7 +27,7 @@ const TLS_ALERT: u8 = 0x15;
 #[derive(Clone, Debug, Default, Args)]
 #[command(next_help_heading = "Access")]
 pub struct Access {
-    /// Connect with TLS, and trust the certificate authority (CA) in this file (ca.crt)
+    /// Connect with TLS, and trust the certificate authority (CA) in this file (ca.crt); required beyond loopback
     #[arg(long, value_name = "FILE")]
     pub authority: Option<PathBuf>,
     /// File with the password, in its first line that is neither blank nor a `# comment`

@@ -7,12 +7,24 @@ use tokio::net::{TcpStream, lookup_host};
 
 use crate::{Client, Stream, host};
 
-/// Connects to `HOST:PORT`. With TLS, it skips the addresses at which another server responds.
+/// A node beyond loopback accepts only TLS, so a plaintext connection to it could only leak the password.
+const NEEDS_TLS: &str =
+    "this is not a loopback address, so the connection must be encrypted: pass ca.crt with --authority";
+
+/// Connects to `HOST:PORT`. With TLS, it skips the addresses at which another server responds. Without TLS, it
+/// uses only loopback addresses.
 ///
 /// # Errors
-/// The first error of TLS, or else the last error of TCP.
+/// The first error of TLS, or else the last error of TCP, or else that the address needs TLS.
 pub async fn dial(address: &str, tls: Option<&Client>) -> io::Result<Stream> {
-    let found = lookup_host(address).await?.collect();
+    let mut found: Vec<SocketAddr> = lookup_host(address).await?.collect();
+    if tls.is_none() {
+        found.retain(|address| address.ip().to_canonical().is_loopback());
+        if found.is_empty() {
+            return Err(io::Error::new(io::ErrorKind::InvalidInput, NEEDS_TLS));
+        }
+    }
+
     dial_any(host(address), found, tls).await
 }
 
@@ -48,8 +60,21 @@ mod tests {
 
     use tokio::net::TcpListener;
 
-    use super::dial_any;
+    use super::{NEEDS_TLS, dial, dial_any};
     use crate::{Authority, Client, Files, Server, new_key};
+
+    #[tokio::test]
+    async fn a_client_without_tls_connects_only_to_loopback_addresses() {
+        let listener = TcpListener::bind(("127.0.0.1", 0)).await.unwrap();
+        let port = listener.local_addr().unwrap().port();
+        for host in ["127.0.0.1", "localhost"] {
+            dial(&format!("{host}:{port}"), None).await.unwrap();
+        }
+
+        // This is no loopback address, but a connection to it would only reach the listener above.
+        let error = dial(&format!("0.0.0.0:{port}"), None).await.unwrap_err();
+        assert_eq!(error.to_string(), NEEDS_TLS);
+    }
 
     #[tokio::test]
     async fn a_client_tries_the_next_address_if_another_server_responds() {
