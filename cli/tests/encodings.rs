@@ -33,7 +33,7 @@ fn server_and_client_find_the_same_password_and_no_other() {
     let folder = tempfile::tempdir().unwrap();
     let port = free_ports(1);
     let file = folder.path().join("password");
-    let text = "# clients\n#\n \n#sécret\n";
+    let text = "#clients\n#\n \nsécret\n";
     fs::write(&file, text).unwrap();
 
     let client = port.to_string();
@@ -42,12 +42,12 @@ fn server_and_client_find_the_same_password_and_no_other() {
 
     for bytes in [text.into()].into_iter().chain(encodings(text)) {
         fs::write(&file, &bytes).unwrap();
-        for guess in ["#", "# clients", " ", "\0", "", "\u{feff}", "\u{feff}# clients"] {
+        for guess in ["#", "#clients", " ", "\0", "", "\u{feff}", "\u{feff}#clients"] {
             let reply = Client::open(port).unwrap().call(&["AUTH", guess]).unwrap();
             assert!(reply.starts_with("-WRONGPASS"), "{guess:?} is a password of {bytes:?}");
         }
 
-        assert_eq!(Client::open(port).unwrap().call(&["AUTH", "#sécret"]).as_deref(), Some("OK"));
+        assert_eq!(Client::open(port).unwrap().call(&["AUTH", "sécret"]).as_deref(), Some("OK"));
         let ping = output(&["client", "--client", &client, "--password-file", path, "PING"]);
         assert_eq!(stdout(&ping), "PONG\n", "{bytes:?}: {}", stderr(&ping));
         assert_contains(&stderr(&ping), "line 3 is blank");

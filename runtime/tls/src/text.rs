@@ -54,7 +54,7 @@ pub struct Passwords {
 }
 
 impl Passwords {
-    /// Parses a password file. A comment is `#`, alone or followed by white space: `#secret` is a password.
+    /// Parses a password file. A line that begins with `#`, after any white space, is a comment.
     ///
     /// # Errors
     /// [`NotUtf16`]
@@ -79,7 +79,7 @@ impl Passwords {
         if visible.is_empty() {
             return warn("is blank, and is skipped");
         }
-        if visible.split(char::is_whitespace).next() == Some("#") {
+        if visible.starts_with('#') {
             return warn("is a comment, and is skipped");
         }
         if visible != text {
@@ -106,7 +106,7 @@ mod tests {
             (b"", &[], 0),
             (b"old\r\nnew", &[b"old", b"new"], 0),
             (b"old\rnew\r", &[b"old", b"new"], 0),
-            (b"#1\na # b\n\xfc\n", &[b"#1", b"a # b", b"\xfc"], 0),
+            (b"#1\na # b\n\xfc\n", &[b"a # b", b"\xfc"], 1),
             (b"\n \t\n\xc2\xa0\n#\n# a\n  #\tb\nold\n\x1a", &[b"old"], 7),
             (b"old \n", &[b"old "], 1),
             (b"\xef\xbb\xbf# a\n\xef\xbb\xbfold\n\xef\xbb\xbf\n", &[b"old"], 2),

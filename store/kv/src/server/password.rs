@@ -70,8 +70,8 @@ impl Password {
 
     /// Reads a file with one password per line. All are valid, so a password can be rotated without downtime.
     ///
-    /// The file is UTF-8 or UTF-16, with or without a byte order mark. Blank lines, and those that are `#`
-    /// alone or begin with `# `, are skipped with a warning.
+    /// The file is UTF-8 or UTF-16, with or without a byte order mark. Blank lines, and those that begin
+    /// with `#`, are skipped with a warning.
     ///
     /// The file is reloaded whenever a client authenticates. If it is missing or has no password, the
     /// previous ones stay valid.

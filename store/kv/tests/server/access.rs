@@ -27,6 +27,7 @@ pub(crate) async fn clients_change_from_one_password_to_the_next_while_the_node_
     for (text, old, new) in [
         ("old\n", true, false),
         ("old\r\nnew\r\n", true, true),
+        ("#old\nnew\n", false, true),
         ("new", false, true),
         ("", false, true),
         ("# old\n#\n \n", false, true),
@@ -34,7 +35,7 @@ pub(crate) async fn clients_change_from_one_password_to_the_next_while_the_node_
         ("\nnext\n\n", false, false),
     ] {
         std::fs::write(&file, text).unwrap();
-        for (password, is_right) in [("old", old), ("new", new)] {
+        for (password, is_right) in [("old", old), ("new", new), ("#old", false)] {
             let expected: &[u8] = if is_right { b"+OK\r\n" } else { b"-WRONGPASS " };
             let mut client = connect(&node).await;
             expect(&mut client, format!("AUTH {password}\r\n").as_bytes(), expected).await;
