@@ -79,7 +79,9 @@ impl Session<'_> {
 }
 
 fn connection_lost(error: CallError) -> Problem {
-    Problem::new(error).hint("if the command was a write, it may or may not have happened; read to find out")
+    Problem::new(error).hint(
+        "if the command was a write, it may or may not have happened, and it can still take effect after a later read",
+    )
 }
 
 /// Executes the commands on standard input. A failed command affects the exit code only in a script.

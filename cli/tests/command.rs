@@ -20,6 +20,14 @@ fn run_on_all(nodes: &Nodes, command: &str, more: &[&str]) -> Output {
 }
 
 #[test]
+fn client_says_that_a_write_without_a_reply_can_take_effect_later() {
+    let unresponsive = TcpListener::bind("127.0.0.1:0").unwrap();
+    let address = unresponsive.local_addr().unwrap().to_string();
+    let result = output(&["client", "--client", &address, "--timeout", "1s", "INCR", "counter"]);
+    assert_contains(&stderr(&result), "can still take effect after a later read");
+}
+
+#[test]
 fn client_prints_replies_and_fails_on_errors() {
     let nodes = Nodes::start(1);
     let set = run_on_all(&nodes, "client", &["SET", "greeting", "hello world"]);
