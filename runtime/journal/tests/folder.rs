@@ -93,3 +93,19 @@ fn a_new_directory_is_for_its_owner_and_an_old_one_keeps_its_permissions() {
     drop(Folder::open(&data, node(1)).unwrap());
     assert_eq!(mode(&data), 0o750);
 }
+
+#[cfg(unix)]
+#[test]
+fn files_are_private_in_a_directory_that_is_open_to_all() {
+    use std::os::unix::fs::PermissionsExt as _;
+
+    let temporary = tempfile::tempdir().unwrap();
+    fs::set_permissions(temporary.path(), fs::Permissions::from_mode(0o755)).unwrap();
+    drop(Folder::open(temporary.path(), node(1)).unwrap());
+
+    for entry in fs::read_dir(temporary.path()).unwrap() {
+        let entry = entry.unwrap();
+        let mode = entry.metadata().unwrap().permissions().mode();
+        assert_eq!(mode & 0o777, 0o600, "{}", entry.path().display());
+    }
+}

@@ -7,8 +7,8 @@ use rustix::fs::{self, AtFlags, Dir, Mode, OFlags, Stat};
 use super::Access;
 use crate::platform;
 
-/// The permissions of a new file before the umask, as in the standard library.
-const FILE_MODE: Mode = Mode::from_bits_truncate(0o666);
+/// Only its owner can read a new file, even if the directory is open to all.
+const FILE_MODE: Mode = Mode::from_bits_truncate(0o600);
 
 #[derive(Debug)]
 pub(super) struct Handle(File);
