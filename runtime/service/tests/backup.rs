@@ -49,8 +49,9 @@ fn a_cluster_continues_from_the_backup_of_another_one() {
 fn a_file_with_a_backup_is_read_whole_or_rejected() {
     let folder = tempfile::tempdir().unwrap();
     let backup = backup_of_twelve(folder.path());
-    let mut file = Vec::new();
-    backup.write_to(&mut file).unwrap();
+    let path = folder.path().join("backup");
+    backup.save(&path).unwrap();
+    let mut file = fs::read(path).unwrap();
     assert_eq!(Backup::read_from(&file[..]).unwrap(), backup);
 
     for length in 0..file.len() {

@@ -64,9 +64,10 @@ fn backup(node: &Shards<Bank>) -> Vec<u8> {
     fn sendable<F: Send>(future: F) -> F {
         future
     }
-    let mut file = Vec::new();
-    block_on(sendable(node.backup(&mut file))).unwrap();
-    file
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path().join("backup");
+    block_on(sendable(node.save_backup(&path))).unwrap();
+    fs::read(path).unwrap()
 }
 
 /// Reads all accounts, shard by shard. The accounts are consecutive, so each range ends after its last one.
@@ -136,9 +137,10 @@ fn a_busy_cluster_is_scanned_backed_up_and_rescued() {
     assert_eq!(Rescue::from_directories::<Bank>([directory(2)]).unwrap().losses().len(), 4);
 
     let rescue = Rescue::from_directories::<Bank>([1, 3].map(directory)).unwrap();
-    let mut file = Vec::new();
     assert_eq!(rescue.losses(), []);
-    rescue.write_to(&mut file).unwrap();
+    let path = data.path().join("rescued.backup");
+    rescue.save(&path).unwrap();
+    let file = fs::read(path).unwrap();
     let [config] = configs(&data.path().join("rescued"));
     stop([&start_from(&file, config.clone()).unwrap()]);
     let rescued = start(config);

@@ -1,12 +1,15 @@
 //! The backup file: [`MAGIC`], a header frame, and a frame for each chunk of the state.
 
-use std::io::{self, Read, Write};
+use std::{
+    io::{self, Read, Write},
+    path::Path,
+};
 
 use bytes::{Bytes, BytesMut};
 use quorate_wire::{Codec as _, Postcard, frame};
 
 use super::{Backup, BackupError};
-use crate::persistent::is_stream_magic;
+use crate::{persistent::is_stream_magic, private_file::PrivateFile};
 
 /// An incompatible format gets another number.
 pub(crate) const MAGIC: &[u8] = b"quorate backup 1\n";
@@ -15,7 +18,18 @@ pub(crate) const MAGIC: &[u8] = b"quorate backup 1\n";
 type Head = (String, (u64, u64), u64);
 
 impl Backup {
-    /// Writes the backup to a file, a socket or any other writer.
+    /// Saves the backup in a file that, on Unix, only its owner can read. An existing file is replaced atomically,
+    /// once the new one is complete and synced.
+    ///
+    /// # Errors
+    /// If the file cannot be written, or if `path` is a link or a device.
+    pub fn save(&self, path: impl AsRef<Path>) -> io::Result<()> {
+        let output = PrivateFile::create(path.as_ref())?;
+        self.write_to(output.file())?;
+        output.finish()
+    }
+
+    /// Writes the backup to a socket or another stream. For a file, use [`save`](Self::save).
     ///
     /// # Errors
     /// The writer's error. The output is then incomplete, and [`read_from`](Self::read_from) rejects it.

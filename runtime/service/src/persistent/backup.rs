@@ -7,6 +7,7 @@ use std::{
     fmt,
     hash::{BuildHasher as _, RandomState},
     io::{self, Read, Write},
+    path::Path,
     sync::{Arc, Mutex, PoisonError},
     thread::{self, JoinHandle},
     time::Duration,
@@ -29,6 +30,7 @@ use super::directory::stored_owner;
 use crate::{
     BackupError, Config,
     backup::{self, open_stopped, read_wal},
+    private_file::PrivateFile,
 };
 
 /// Has the same length as the magic of a [`Backup`](crate::Backup). An incompatible format gets another
@@ -77,9 +79,7 @@ impl<S: PersistentStateMachine> BackupStream<S> {
     /// # fn example(config: Config, database: impl PersistentStateMachine) -> Result<(), Box<dyn std::error::Error>> {
     /// let backup = BackupStream::rescue(&config, &database)?;
     /// println!("the last term and index are {:?}", backup.last());
-    /// let file = std::fs::File::create_new("rescued.backup")?;
-    /// backup.write_to(&file)?;
-    /// file.sync_all()?;
+    /// backup.save("rescued.backup")?;
     /// # Ok(())
     /// # }
     /// ```
@@ -171,14 +171,26 @@ impl<S: PersistentStateMachine> BackupStream<S> {
     }
 
     /// The torn or corrupt end of the WAL that [`rescue`](Self::rescue) has left out.
-    /// [`write_to`](Self::write_to) does not store this.
+    /// [`save`](Self::save) does not store this.
     pub const fn dropped_tail(&self) -> Option<&DroppedTail> {
         self.dropped_tail.as_ref()
     }
 
-    /// Writes the backup to a file, a socket or any other writer. This blocks, so do not call it on an async
-    /// runtime's threads. Sync a file afterwards. Each row is decoded again as a check, so a row that could
-    /// not be restored fails the backup.
+    /// Saves the backup in a file that, on Unix, only its owner can read. An existing file is replaced atomically,
+    /// once the new one is complete and synced.
+    ///
+    /// This blocks, so do not call it on an async runtime's threads. Each row is decoded again as a check, so a
+    /// row that could not be restored fails the backup.
+    ///
+    /// # Errors
+    /// [`BackupError::Database`], or [`BackupError::Output`], also if `path` is a link or a device.
+    pub fn save(self, path: impl AsRef<Path>) -> Result<(), BackupError> {
+        let output = PrivateFile::create(path.as_ref()).map_err(BackupError::Output)?;
+        self.write_to(output.file())?;
+        output.finish().map_err(BackupError::Output)
+    }
+
+    /// Like [`save`](Self::save), but writes the backup to a socket or another stream.
     ///
     /// # Errors
     /// [`BackupError::Output`] or [`BackupError::Database`]. What was written is then incomplete, and a

@@ -96,7 +96,7 @@ impl<W: Write> Writer<W> {
     }
 }
 
-/// Reads a backup that [`Shards::backup`](crate::Shards::backup) or a [`Rescue`](crate::Rescue) has written.
+/// Reads a backup that [`Shards::save_backup`](crate::Shards::save_backup) or a [`Rescue`](crate::Rescue) has written.
 ///
 /// Pass it to [`Shards::start_from`](crate::Shards::start_from) to restore it, or call
 /// [`next_part`](Self::next_part) to export its data. Only one shard is in memory at a time.

@@ -3,11 +3,13 @@
 use std::{
     collections::BTreeSet,
     io::{self, Read, Write},
+    path::Path,
     sync::Arc,
 };
 
 use quorate_host::{Durable as _, Folder, Identity, Postcard, Seed, Tag, Ticket, Time, begin_from};
 use quorate_journal::{Journal, restore};
+use quorate_service::private_file::PrivateFile;
 
 use super::{Config, Shards, StartError, decode_single_reply, random};
 use crate::{
@@ -41,7 +43,7 @@ impl<S: Part> Shards<S> {
     /// gives, and stops once [`PartCopy::end`] is past its last key.
     ///
     /// **Each shard is read at a different moment**, so a scan can see a transaction in one shard and miss it
-    /// in another. For a consistent view, read a [`backup`](Self::backup).
+    /// in another. For a consistent view, read a [backup](Self::save_backup).
     ///
     /// ```no_run
     /// # use quorate_shards::{Error, Part, Shards};
@@ -74,28 +76,39 @@ impl<S: Part> Shards<S> {
         Ok(PartCopy { state, end: copy.end.map(Vec::from), next: copy.next })
     }
 
-    /// Writes a backup of the whole cluster: the state of all shards **at one moment** during this call.
+    /// Saves a backup of the whole cluster: the state of all shards **at one moment** during this call.
     ///
     /// It has every write that returned before this call, and each transaction completely or not at all.
     /// Splits and moves may be in progress. All shards must be available.
     ///
     /// Writes pause until running transactions have finished and each leader has cloned its shards, for at
     /// most half of [`call_timeout`](crate::Settings::call_timeout). Reads continue. The leaders keep the
-    /// clones in memory while this node streams them to `to`, which blocks the calling task. Sync the file
-    /// afterwards. Dropping the future cancels the backup.
+    /// clones in memory while this node streams them to the file, which blocks the calling task. Dropping the
+    /// future cancels the backup.
+    ///
+    /// On Unix, only its owner can read the file. An existing one is replaced atomically, once the new one is
+    /// complete and synced.
     ///
     /// ```no_run
     /// # use quorate_shards::{Backup, Config, Part, Shards, block_on};
     /// # fn example<S: Part>(shards: Shards<S>, config: Config) -> Result<(), Box<dyn std::error::Error>> {
-    /// let file = std::fs::File::create_new("friday.backup")?;
-    /// block_on(shards.backup(&file))?;
-    /// file.sync_all()?;
+    /// block_on(shards.save_backup("friday.backup"))?;
     /// // Later, on each node of a new cluster:
     /// let backup = Backup::read_from(std::fs::File::open("friday.backup")?)?;
     /// let shards = Shards::<S>::start_from(backup, config)?;
     /// # Ok(())
     /// # }
     /// ```
+    ///
+    /// # Errors
+    /// [`BackupError`], also if `path` is a link or a device.
+    pub async fn save_backup(&self, path: impl AsRef<Path>) -> Result<(), BackupError> {
+        let output = PrivateFile::create(path.as_ref()).map_err(BackupError::Output)?;
+        self.backup(output.file()).await?;
+        output.finish().map_err(BackupError::Output)
+    }
+
+    /// Like [`save_backup`](Self::save_backup), but writes the backup to a socket or another stream.
     ///
     /// # Errors
     /// [`BackupError`]. What was written is then incomplete, and [`Backup`] rejects it.
