@@ -119,13 +119,23 @@ fn a_history_in_which_nothing_succeeded_is_unknown() {
 #[test]
 fn gaps_in_a_correct_history_cause_warnings() {
     let text = "{:process :nemesis, :type :info, :f :kill}
-        {:process 0, :type :invoke, :f :write, :val 1} {:process 0, :type :ok, :f :write, :val 1}
+        {:process 0, :type :invoke, :f :write, :value 1} {:process 0, :type :ok, :f :write, :value 1}
         {:process 0, :type :invoke, :f :read} {:process 0, :type :fail, :f :read}";
     let Outcome { exit_code, errors, .. } = check("gaps.edn", text, &["--model", "register"]);
     assert_eq!(exit_code, Some(SUCCESS));
-    for part in ["skipped 1 entry of nemesis", "no `read` succeeded", "all values are nil"] {
+    for part in ["skipped 1 entry of nemesis", "no `read` succeeded"] {
         assert!(errors.contains(part), "{part} is not in {errors}");
     }
+}
+
+#[test]
+fn a_history_whose_values_are_in_another_field_is_unknown() {
+    let text = "{:process 0, :type :invoke, :f :write, :val 1} {:process 0, :type :ok, :f :write, :val 1}
+        {:process 1, :type :invoke, :f :read} {:process 1, :type :ok, :f :read, :val 2}";
+    let Outcome { verdict, exit_code, errors } = check("val.edn", text, &["--model", "register"]);
+    assert_eq!(verdict, "unknown", "{errors}");
+    assert_eq!(exit_code, Some(UNKNOWN));
+    assert!(errors.contains("all values are nil"), "{errors}");
 }
 
 #[test]

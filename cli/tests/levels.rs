@@ -137,6 +137,22 @@ fn reaching_the_step_limit_gives_unknown() {
 }
 
 #[test]
+fn the_default_level_is_the_strongest_that_a_history_can_show() {
+    let files = Files::new();
+    let stale = files.write("stale.edn", sequential(&["[[:w :x 1]]", "[[:w :x 2]]", "[[:r :x 1]]"]));
+    assert_eq!(check(&[&stale]), Checked::new(format!("{stale}\tfalse\n"), VIOLATION));
+    assert_eq!(check(&["--level", "causal", &stale]), Checked::new(format!("{stale}\ttrue\n"), SUCCESS));
+
+    let sessions = files.write("sessions.txt", "w 0 1\n=====\nr 0 1\n");
+    let result = output(&["check", &sessions]);
+    assert_eq!(stdout(&result), format!("{sessions}\ttrue\n"));
+    assert_contains(&stderr(&result), "only serializable is checked");
+
+    let line: serde_json::Value = serde_json::from_str(&check(&["--json", &sessions]).stdout).unwrap();
+    assert_eq!(line["level"], "serializable");
+}
+
+#[test]
 fn real_time_levels_are_rejected_for_session_formats() {
     let files = Files::new();
     let sessions = files.write("sessions.txt", "w 0 1\n=====\nr 0 1\n");
@@ -173,16 +189,4 @@ fn options_that_do_not_fit_the_model_are_rejected() {
         assert_contains(&stderr(&rejected), expected_error);
         assert_eq!(stdout(&rejected), "");
     }
-}
-
-#[test]
-fn without_a_level_json_names_only_one_that_was_shown() {
-    let files = Files::new();
-    let stale = files.write("stale.edn", sequential(&["[[:w :x 1]]", "[[:w :x 2]]", "[[:r :x 1]]"]));
-    let line: serde_json::Value = serde_json::from_str(&check(&["--json", &stale]).stdout).unwrap();
-    assert_eq!(line["level"], "causal");
-    assert_eq!(line["holds"], true);
-
-    assert_eq!(check(&["--level", "causal", &stale]).exit_code, Some(SUCCESS));
-    assert_eq!(check(&["--level", "strict-serializable", &stale]).exit_code, Some(VIOLATION));
 }
