@@ -158,6 +158,50 @@ pub(crate) fn a_ttl_stays_accurate_after_the_clocks_were_ahead() {
     );
 }
 
+/// The server does not wait for the clocks of the peers before such a read, so its time may be wrong.
+#[test]
+pub(crate) fn a_read_with_a_token_expires_no_key() {
+    let mut cluster = TestCluster::new();
+    cluster.write(1, set("lock", Expiry::Ends(End::AfterMs(60_000))));
+    let seen = cluster.lab.node(NodeId(1)).unwrap().seen();
+
+    // A restarted node has not applied what the token covers, so it asks the leader.
+    let restarted = cluster.follower();
+    cluster.start(restarted);
+    let queries = vec![Query::Get { key: "lock".into() }];
+    let read = Command::ReadAtLeast { at_ms: cluster.wall_ms + DAY_MS, seen, queries };
+    assert_eq!(cluster.submit(restarted, read), [Reply::bulk("v")]);
+}
+
+#[test]
+pub(crate) fn a_key_that_expired_during_an_outage_is_not_read() {
+    for (query, expected) in [
+        (Query::Get { key: "token".into() }, Reply::Nil),
+        (Query::Exists { keys: vec!["other".into(), "token".into()] }, Reply::Integer(1)),
+        (Query::Keys { pattern: "t*".into() }, Reply::Array(Vec::new())),
+    ] {
+        let mut cluster = TestCluster::new();
+        cluster.write(1, set("token", Expiry::Ends(End::AfterMs(2_000))));
+        cluster.write(1, set("other", Expiry::Ends(End::AfterMs(60_000))));
+        for node in NODES {
+            cluster.lab.crash(NodeId(node));
+        }
+        cluster.advance(2_000);
+
+        // The new leader is not told the time, so it proposes no tick itself.
+        for node in NODES {
+            cluster.start(node);
+        }
+        cluster.advance(2_000);
+        let follower = cluster.follower();
+        let log_end = cluster.log_end();
+        assert_eq!(cluster.read(follower, Query::Get { key: "other".into() }), Reply::bulk("v"));
+        assert_eq!(cluster.log_end(), log_end, "a read of another key needs no entry");
+
+        assert_eq!(cluster.read(follower, query), expected);
+    }
+}
+
 #[test]
 fn transactions_follow_the_same_clock() {
     let mut cluster = TestCluster::new();

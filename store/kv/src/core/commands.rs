@@ -1,9 +1,9 @@
 //! Executes the commands of the local caller. Most of them become a command of the replica.
 
 use quorate_machine::{Input, OutboxOf, Tag, Time};
-use quorate_replica::{Query as _, Seen};
+use quorate_replica::Seen;
 
-use super::{Command, Core, Event, Failure, FreeSpace, Reads, Write};
+use super::{Command, Core, Event, Failure, FreeSpace, Reads, Write, transact::Stamp};
 use crate::{
     operation::Operation,
     query::Query,
@@ -16,12 +16,15 @@ impl Core {
     pub(super) fn on_command(&mut self, now: Time, tag: Tag, command: Command, out: &mut OutboxOf<Self>) {
         match command {
             Command::Write { at_ms, operations } => self.write(now, tag, at_ms, operations, out),
-            Command::Read { at_ms, queries } => self.read(now, tag, at_ms, queries, out),
+            Command::Read { at_ms, queries } => {
+                let Stamp { log_ms, ahead_ms } = self.stamp(now, at_ms);
+                self.read(now, tag, Reads { at_ms, ahead_ms, log_ms: Some(log_ms), queries }, out);
+            }
             Command::ReadAtLeast { at_ms, seen, queries } => {
                 self.read_at_least(now, tag, seen, at_ms, queries, out);
             }
             Command::ReadBarrier => {
-                let reads = Reads { at_ms: 0, ahead_ms: 0, queries: Vec::new() };
+                let reads = Reads { at_ms: 0, ahead_ms: 0, log_ms: None, queries: Vec::new() };
                 self.submit(now, tag, ReplicaCommand::Read(reads), out);
             }
             Command::Transact { at_ms, transaction } => self.transact(now, tag, at_ms, transaction, out),
@@ -83,12 +86,11 @@ impl Core {
         }
     }
 
-    fn read(&mut self, now: Time, tag: Tag, at_ms: u64, queries: Vec<Query>, out: &mut OutboxOf<Self>) {
-        let ahead_ms = self.stamp(now, at_ms).ahead_ms;
-        if queries == [Query::Dump] {
+    fn read(&mut self, now: Time, tag: Tag, reads: Reads, out: &mut OutboxOf<Self>) {
+        if reads.queries == [Query::Dump] {
             self.submit(now, tag, ReplicaCommand::Snapshot, out);
         } else {
-            self.submit(now, tag, ReplicaCommand::Read(Reads { at_ms, ahead_ms, queries }), out);
+            self.submit(now, tag, ReplicaCommand::Read(reads), out);
         }
     }
 
@@ -107,11 +109,15 @@ impl Core {
         match self.replica.state_with(seen) {
             Some(store) if may_read_locally => {
                 let ahead_ms = self.expiry.ahead_ms(now, at_ms);
-                let replies = Reads { at_ms, ahead_ms, queries }.answer(store);
+                let replies = Reads { at_ms, ahead_ms, log_ms: None, queries }.replies(store);
                 *self.queries += replies.len() as u64;
                 out.emit(Event::Answered { tag, replies });
             }
-            _ => self.read(now, tag, at_ms, queries, out),
+            _ => {
+                // Such a read has not waited for the clocks of the peers, so its time must not reach the log.
+                let ahead_ms = self.stamp(now, at_ms).ahead_ms;
+                self.read(now, tag, Reads { at_ms, ahead_ms, log_ms: None, queries }, out);
+            }
         }
     }
 

@@ -45,6 +45,26 @@ impl Store {
         }
     }
 
+    /// Whether the reply to a query may show a key that is live, but would be gone at the log's time `log_ms`.
+    pub(crate) fn shows_overdue_key(&self, query: &Query, log_ms: u64) -> bool {
+        let is_due = |end_ms: u64| end_ms <= log_ms;
+        // Usually no key is due, which saves the lookups.
+        if log_ms <= self.log_time_ms || !self.next_end_ms().is_some_and(is_due) {
+            return false;
+        }
+
+        let is_overdue = |key| self.get(&Slot::of(key)).and_then(|item| item.ends_at_ms).is_some_and(is_due);
+        match query {
+            Query::Get { key } | Query::Strlen { key } | Query::Type { key } | Query::Ttl { key, .. } => {
+                is_overdue(key)
+            }
+            Query::GetAll { keys } | Query::Exists { keys } => keys.iter().any(is_overdue),
+            Query::Keys { .. } | Query::Scan(_) | Query::DbSize => true,
+            // A dump has the expiry of each key.
+            Query::Dump => false,
+        }
+    }
+
     fn value(&self, key: &Bytes) -> Option<Bytes> {
         self.get(&Slot::of(key)).map(|item| item.value.clone())
     }
