@@ -76,6 +76,12 @@ impl Store {
         Version { exists: false, batch }
     }
 
+    /// Whether a key that was missing at this version is stored now. If it has expired but is not removed yet, its
+    /// [version](Self::version) is the same as before. That cannot change, because stored logs depend on it.
+    pub(crate) fn has_appeared(&self, key: &Bytes, version: Version) -> bool {
+        !version.exists && self.items.contains_key(&Slot::of(key))
+    }
+
     /// Whether the store counts changes, which it does from the first [`Transaction`](crate::Transaction) on.
     pub const fn counts_changes(&self) -> bool {
         self.versions.are_counted()
