@@ -1,7 +1,7 @@
 //! A replicated map on Raft, whose members are found by gossip. `machine/docs/combining.md` has commands to
 //! try, a map of the files, and the reasons for their rules.
 //!
-//! Peers are not authenticated, so this is for a trusted network. One rule of the checklist in
+//! Peers are not authenticated, so it accepts only loopback addresses. One rule of the checklist in
 //! `machine/docs/driving.md` is up to you: snapshots of the map must be quick.
 #![allow(clippy::print_stdout, clippy::print_stderr, reason = "it responds on the terminal")]
 #![allow(clippy::wildcard_enum_match_arm, reason = "the other events are for information")]
@@ -24,7 +24,7 @@ use quorate_machine::NodeId;
 
 type Result<T> = std::result::Result<T, Box<dyn std::error::Error>>;
 
-/// A node of a replicated map. It does not authenticate its peers, so run it only on a trusted network.
+/// A node of a replicated map. It does not authenticate its peers, so it accepts only loopback addresses.
 #[derive(Parser)]
 #[command(name = "discovery", after_help = console::COMMANDS)]
 struct Options {
@@ -50,8 +50,12 @@ pub(crate) fn main() -> ExitCode {
 }
 
 fn parse_address(text: &str) -> std::result::Result<SocketAddr, &'static str> {
-    match text.parse::<SocketAddr>() {
-        Ok(address) if !address.ip().is_unspecified() && address.port() != 0 => Ok(address),
-        _ => Err("expected an address that other nodes can reach, such as 127.0.0.1:7001"),
+    let address = match text.parse::<SocketAddr>() {
+        Ok(address) if !address.ip().is_unspecified() && address.port() != 0 => address,
+        _ => return Err("expected an address that other nodes can reach, such as 127.0.0.1:7001"),
+    };
+    if !address.ip().is_loopback() {
+        return Err("it is not a loopback address, and peers are not authenticated");
     }
+    Ok(address)
 }

@@ -71,13 +71,15 @@ pub(super) fn run(arguments: &[String]) -> Result<()> {
 }
 
 fn parse_address(text: &str) -> Result<SocketAddr> {
-    match text.parse::<SocketAddr>() {
-        Ok(address) if !address.ip().is_unspecified() => Ok(address),
-        _ => {
-            Err(format!("{text:?} is not an address that other nodes can reach, such as 127.0.0.1:7001")
-                .into())
-        }
+    let invalid = format!("{text:?} is not an address that other nodes can reach, such as 127.0.0.1:7001");
+    let address = match text.parse::<SocketAddr>() {
+        Ok(address) if !address.ip().is_unspecified() => address,
+        _ => return Err(invalid.into()),
+    };
+    if !address.ip().is_loopback() {
+        return Err(format!("{address} is not a loopback address, and peers are not authenticated").into());
     }
+    Ok(address)
 }
 
 fn drive(

@@ -10,7 +10,7 @@
 //! The arguments after the directory are the node's id and address, the addresses of the initial members 1, 2, 3,
 //! and optionally the limit of the log in bytes. The list names the cluster, so it never changes. `new` creates the
 //! cluster, and every other start says `start`. Without its directory, a node waits and says why. Peers are not
-//! authenticated, so this is for a trusted network.
+//! authenticated, so a node listens only on a loopback address.
 //!
 //! The event loop writes the database itself. Before it replaces the database, it also waits until no other program
 //! has that open. The driver's `mod.rs` says what else can stall it.
@@ -102,7 +102,12 @@ impl Options {
             return Err(USAGE.into());
         };
         let id = parse(id, "id")?;
-        let address = parse(address, "address")?;
+        let address: SocketAddr = parse(address, "address")?;
+        if !address.ip().is_loopback() {
+            return Err(
+                format!("{address} is not a loopback address, and peers are not authenticated").into()
+            );
+        }
         for member in list.split(',') {
             parse::<SocketAddr>(member, "address")?;
         }

@@ -16,6 +16,7 @@ fn main() -> ExitCode {
     run_tests!([
         test("members_join_fail_and_restart", members_join_fail_and_restart),
         test("bad_arguments_are_errors", bad_arguments_are_errors),
+        test("it_listens_only_on_loopback", it_listens_only_on_loopback),
     ])
 }
 
@@ -90,4 +91,13 @@ fn bad_arguments_are_errors() {
         assert_eq!(output.status.code(), Some(1), "{arguments:?}: {output:?}");
         assert!(output.stderr.starts_with(b"Error: "), "{arguments:?}: {output:?}");
     }
+}
+
+fn it_listens_only_on_loopback() {
+    let mut command = child("example");
+    command.args(["1", "203.0.113.1:0"]);
+    let mut member = Process::start(command);
+
+    assert!(!member.wait().success());
+    assert!(member.output().contains("not a loopback address"), "{}", member.output());
 }

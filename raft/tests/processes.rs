@@ -48,6 +48,7 @@ fn main() -> ExitCode {
         test("a_batch_is_limited_in_inputs_and_in_bytes", batches),
         test("a_lookup_delays_only_its_own_datagrams", slow_lookups),
         test("members_may_have_host_names", host_names),
+        test("a_node_listens_only_on_loopback", only_loopback),
         test("a_second_process_does_not_take_the_wal", locked_wal),
         test("a_corrupt_file_is_reported_and_fetched_again", corrupt_file),
         test("a_torn_wal_is_repaired_and_a_corrupt_one_is_rejected", corrupt_wals),
@@ -296,6 +297,23 @@ fn host_names() {
     let [mut one, mut two] = Node::create(directory.path(), &addresses);
     let sum = one.count_to(3);
     assert!(two.read() >= sum);
+}
+
+fn only_loopback() {
+    let directory = tempfile::tempdir().unwrap();
+    let loopback = "127.0.0.1:0";
+    let public = "203.0.113.1:0";
+    for (role, first, second) in
+        [("example", public, loopback), ("files", public, loopback), ("files", loopback, public)]
+    {
+        let mut command = child(role);
+        command.args(["1", first, second]).current_dir(&directory);
+        let mut node = Process::start(command);
+
+        assert!(!node.wait().success());
+        assert!(node.output().contains("not a loopback address"), "{}", node.output());
+        assert_eq!(fs::read_dir(&directory).unwrap().count(), 0);
+    }
 }
 
 /// The operator changes the port, but forgets to change the id.

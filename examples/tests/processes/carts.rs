@@ -142,12 +142,13 @@ pub(crate) fn bad_arguments_get_a_message() {
     let socket = UdpSocket::bind("127.0.0.1:0").unwrap();
     let taken = socket.local_addr().unwrap().to_string();
     let too_many = [&["1", "127.0.0.1:0"][..], &[taken.as_str(); 33]].concat();
-    let cases: [(&[&str], &str); 8] = [
+    let cases: [(&[&str], &str); 9] = [
         (&["--help"], "the arguments are"),
         (&["one", "127.0.0.1:0"], "invalid node id"),
         (&["18446744073709551615", "127.0.0.1:0"], "reserved"),
         (&["1", "7000"], "\"7000\" is not an address"),
         (&["1", "0.0.0.0:7000"], "that other nodes can reach"),
+        (&["1", "203.0.113.1:7000"], "not a loopback address"),
         (&["1", "127.0.0.1:0", "localhost"], "\"localhost\" is not an address"),
         (&["1", &taken], "cannot listen on"),
         (&too_many, "at most 32 addresses"),

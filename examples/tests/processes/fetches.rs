@@ -302,6 +302,8 @@ pub(crate) fn invalid_arguments_leave_no_directory() {
         (&["1", address, address, "10"][..], "log_bytes_max"),
         (&["one", address, address], "is not a valid id"),
         (&["1", address, "a,b"], "is not a valid address"),
+        (&["1", "0.0.0.0:0", address], "not a loopback address"),
+        (&["1", "203.0.113.1:0", address], "not a loopback address"),
         (&["1", address], "the arguments are"),
     ] {
         let mut command = child("fetches");

@@ -438,12 +438,13 @@ pub(crate) fn bad_arguments_get_a_message_and_leave_no_directory() {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let taken = listener.local_addr().unwrap().to_string();
 
-    let cases: [(&str, &str, &[&str], &str); 9] = [
+    let cases: [(&str, &str, &[&str], &str); 10] = [
         ("one", free, &["--bootstrap"], "invalid node id"),
         ("18446744073709551615", free, &["--bootstrap"], "reserved"),
         ("1", "7000", &["--bootstrap"], "that other nodes can reach"),
         ("1", "0.0.0.0:7000", &["--bootstrap"], "that other nodes can reach"),
         ("1", "127.0.0.1:0", &["--bootstrap"], "that other nodes can reach"),
+        ("1", "203.0.113.1:7000", &["--bootstrap"], "not a loopback address"),
         ("1", &taken, &["--bootstrap"], "cannot listen on"),
         ("1", free, &["--seeds", "localhost"], "that other nodes can reach"),
         ("1", free, &[], "needs --seeds"),

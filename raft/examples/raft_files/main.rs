@@ -14,7 +14,7 @@
 //!
 //! The node's data is `files-ID` and its write-ahead log (WAL), `files-ID.wal`. Without its WAL, it waits and says why.
 //! If that file is lost, type `remove ID` on another node, and `add ID` once that has printed the new voters. Nothing
-//! is authenticated, so this is for a trusted network.
+//! is authenticated, so a node listens only on loopback addresses.
 //!
 //! The event loop writes, reads and fetches the files itself, so a `read` of a large state can cost the leadership.
 //! An unreachable peer is not logged, and `driver/mod.rs` says what else can stall the loop.
@@ -46,7 +46,7 @@ pub(crate) fn main() -> Result<()> {
         _ => return Err(USAGE.into()),
     };
     let id: NodeId = id.parse()?;
-    let listener = TcpListener::bind(address_of(id, file_addresses)?)?;
+    let listener = TcpListener::bind(udp::loopback(address_of(id, file_addresses)?)?)?;
     let wal = format!("files-{}.wal", id.0);
     let mut driver = udp::start(id, address_of(id, raft_addresses)?, raft_addresses, &wal)?;
     if is_new {

@@ -81,6 +81,7 @@ fn main() -> ExitCode {
             "seats::a_stalled_client_does_not_prevent_the_exit",
             seats::a_stalled_client_does_not_prevent_the_exit
         ),
+        test("seats::http_is_served_only_on_loopback", seats::http_is_served_only_on_loopback),
         test("seats::bookings_survive_killed_nodes", seats::bookings_survive_killed_nodes),
         test("seats::bookings_survive_a_lost_disk", seats::bookings_survive_a_lost_disk),
         test("seats::bookings_survive_a_rolling_restart", seats::bookings_survive_a_rolling_restart),

@@ -155,6 +155,17 @@ pub(crate) fn a_lost_disk_starts_no_cluster() {
     eventually("the node waits", || is_waiting().then_some(()));
 }
 
+pub(crate) fn http_is_served_only_on_loopback() {
+    let folder = tempfile::tempdir().unwrap();
+    let [peer] = free_addresses();
+    let mut command = child("seats");
+    command.arg("1").arg(folder.path()).args(["203.0.113.1:0", &peer]);
+    let mut node = Process::start(command);
+
+    assert!(!node.wait().success());
+    assert!(node.output().contains("not a loopback address"), "{}", node.output());
+}
+
 /// Two guests ask for each seat. A busy host can cause an election, so the burst has several attempts.
 pub(crate) fn a_burst_succeeds() {
     const SEATS: usize = 500;
