@@ -166,7 +166,7 @@ fn rescue(config: &Config, database: &Path, file: &str) -> Result<(), Error> {
 }
 
 fn save(backup: BackupStream<Kv>, path: &str) -> Result<(), Error> {
-    let file = File::create_new(path)?;
+    let file = kv::private_file().create_new(true).open(path)?;
     backup.write_to(&file)?;
     file.sync_all()?;
     #[cfg(unix)]

@@ -1,6 +1,6 @@
 //! SQLite as a persistent state machine.
 
-use std::path::{Path, PathBuf};
+use std::{fs::File, io, path::Path, path::PathBuf};
 
 use quorate_service::{Batch, Metadata, PersistentStateMachine, Replies, Rows};
 use rusqlite::{Connection, OpenFlags, OptionalExtension, Result, Transaction};
@@ -22,6 +22,10 @@ pub(super) struct Database {
 
 impl Database {
     pub(super) fn open(path: PathBuf) -> Result<Self, Failure> {
+        if !path.try_exists()? {
+            create_private(&path)?;
+        }
+
         let writer = connect(&path)?;
         check_version(&writer)?;
 
@@ -87,6 +91,16 @@ impl PersistentStateMachine for Database {
         snapshot::replace_by_staged(&transaction)?;
         commit(transaction, metadata)
     }
+}
+
+/// Creates an empty database that only its owner can access. SQLite gives its other files the same permissions.
+fn create_private(path: &Path) -> io::Result<()> {
+    let mut options = File::options();
+    options.write(true).create(true).truncate(false);
+    #[cfg(unix)]
+    std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600);
+    options.open(path)?;
+    Ok(())
 }
 
 /// In WAL mode, readers and the writer do not block each other.

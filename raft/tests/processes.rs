@@ -54,6 +54,8 @@ fn main() -> ExitCode {
         test("a_torn_wal_is_repaired_and_a_corrupt_one_is_rejected", corrupt_wals),
         #[cfg(unix)]
         test("a_start_on_a_full_disk_leaves_no_copy_of_the_wal", full_disk),
+        #[cfg(unix)]
+        test("only_their_owner_can_access_the_wal_and_the_files", private_files),
         test("a_file_that_cannot_be_stored_is_removed", unstored_file),
         test("a_message_for_another_id_or_cluster_is_dropped", reused_address),
         test("a_peer_with_the_same_id_is_reported", same_id),
@@ -681,4 +683,23 @@ fn interrupted_fetch() {
     assert_eq!(retry(&three, "read", "checksum"), checksum);
     assert_eq!(requests.try_iter().count(), 1, "a peer that has failed is not asked first again");
     retry(&three, "one more", "appended");
+}
+
+#[cfg(unix)]
+fn private_files() {
+    use std::os::unix::fs::MetadataExt as _;
+
+    let directory = tempfile::tempdir().unwrap();
+    let [raft_address] = free_udp_addresses();
+    let [file_address] = free_addresses();
+    let node = start_files(directory.path(), &["1", &raft_address, &file_address, "new"]);
+    for nth in 0..40 {
+        retry(&node, &format!("{nth:0>500}"), "appended");
+    }
+    drop(node);
+
+    let file = fs::read_dir(directory.path().join("files-1")).unwrap().next().unwrap().unwrap();
+    for path in [directory.path().join("files-1.wal"), file.path()] {
+        assert_eq!(fs::metadata(&path).unwrap().mode() & 0o777, 0o600, "{}", path.display());
+    }
 }

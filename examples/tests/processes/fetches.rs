@@ -62,6 +62,12 @@ fn with_paused_fetch() -> Cluster {
 
     let has_bytes = |path| fs::metadata(path).is_ok_and(|file| file.len() > 0);
     cluster.write_until("a partial download", |cluster| cluster.downloads(3).into_iter().any(has_bytes));
+
+    #[cfg(unix)]
+    for path in cluster.downloads(3) {
+        let mode = std::os::unix::fs::MetadataExt::mode(&fs::metadata(path).unwrap());
+        assert_eq!(mode & 0o777, 0o600, "a download is private");
+    }
     cluster
 }
 

@@ -31,6 +31,8 @@ mod members;
 mod multi_raft;
 #[cfg(unix)]
 mod owners;
+#[cfg(unix)]
+mod permissions;
 #[path = "../../postgres.rs"]
 #[allow(dead_code, reason = "its main has fixed addresses")]
 mod postgres;
@@ -297,6 +299,14 @@ fn main() -> ExitCode {
         #[cfg(unix)]
         test("fetches::a_start_and_a_fetch_keep_the_owner", fetches::a_start_and_a_fetch_keep_the_owner)
             .ignored(),
+        #[cfg(unix)]
+        test("permissions::multi_raft_has_private_files", permissions::multi_raft_has_private_files),
+        #[cfg(unix)]
+        test("permissions::raft_sqlite_has_private_files", permissions::raft_sqlite_has_private_files),
+        #[cfg(unix)]
+        test("permissions::redb_kv_has_private_files", permissions::redb_kv_has_private_files),
+        #[cfg(unix)]
+        test("permissions::sqlite_has_private_files", permissions::sqlite_has_private_files),
         test("stored::multi_raft_continues", stored::multi_raft_continues),
         test("stored::multi_raft_continues_from_redb_5", stored::multi_raft_continues_from_redb_5),
         test(

@@ -23,6 +23,8 @@ fn main() -> ExitCode {
         test("a_start_writes_the_wal_again", || with_wal(a_start_writes_the_wal_again)),
         #[cfg(unix)]
         test("a_full_disk_leaves_no_copy", || with_wal(a_full_disk_leaves_no_copy)),
+        #[cfg(unix)]
+        test("a_new_wal_is_private", || with_wal(a_new_wal_is_private)),
         // This needs root.
         #[cfg(unix)]
         test("a_start_keeps_the_owner", || with_wal(a_start_keeps_the_owner)).ignored(),
@@ -199,4 +201,12 @@ fn a_start_keeps_the_owner(wal: &Path) {
         let file = fs::metadata(path).unwrap();
         assert_eq!((file.uid(), file.gid()), (USER, GROUP), "{}", path.display());
     }
+}
+
+#[cfg(unix)]
+fn a_new_wal_is_private(wal: &Path) {
+    use std::os::unix::fs::MetadataExt as _;
+
+    Example::start(wal).start_trip();
+    assert_eq!(fs::metadata(wal).unwrap().mode() & 0o777, 0o600);
 }
