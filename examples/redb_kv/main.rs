@@ -12,6 +12,9 @@
 //! and that of a node which has joined says `join`. Without its directory, a node waits and says why. Correct its path.
 //! If the directory is lost, type `replace ID ADDRESS` into the leader.
 //!
+//! Each start verifies the checksums of the whole database. If that is corrupt, the node does not start: set its
+//! directory aside, and treat it as lost. redb does not verify what it reads later, while the node runs.
+//!
 //! Nodes on several hosts need mutual TLS. Create their certificates with
 //! `quorate certificate --cluster-id redb-kv 1=node-a 2=node-b`, and begin the arguments of node 1 with
 //! `--certificates certificates/node-1` (after `--`, for `cargo run`).

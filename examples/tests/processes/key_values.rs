@@ -69,6 +69,35 @@ pub(crate) fn a_lost_disk_starts_no_cluster() {
     }
 }
 
+pub(crate) fn a_corrupt_database_is_rejected() {
+    let directory = tempfile::tempdir().unwrap();
+    let [address] = free_addresses();
+    let command = |mode: &str| {
+        let mut command = child("key values");
+        command.args([&FAST.to_string(), mode, ".", "1", &format!("1={address}")]).current_dir(&directory);
+        command
+    };
+    let (node, _) = Process::server(&mut command("new"));
+    assert_eq!(node.ask("put account balance100"), "ok");
+    node.finish();
+
+    let path = directory.path().join("kv.redb");
+    let mut bytes = std::fs::read(&path).unwrap();
+    for at in 0..bytes.len() {
+        if bytes[at..].starts_with(b"balance100") {
+            bytes[at] ^= 1;
+        }
+    }
+    std::fs::write(&path, bytes).unwrap();
+
+    for mode in ["start", "rescue=backup", "start"] {
+        let output = command(mode).stdin(Stdio::null()).output().unwrap();
+        let error = String::from_utf8_lossy(&output.stderr);
+        assert!(!output.status.success() && error.contains("kv.redb: DB corrupted"), "{mode}: {output:?}");
+    }
+    assert!(!directory.path().join("backup").exists());
+}
+
 pub(crate) fn a_lost_disk_is_replaced() {
     let directory = tempfile::tempdir().unwrap();
     let cluster = Cluster::new(directory.path());

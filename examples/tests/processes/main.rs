@@ -220,6 +220,7 @@ fn main() -> ExitCode {
         test("key_values::a_failed_node_exits", key_values::a_failed_node_exits),
         test("key_values::a_lost_disk_starts_no_cluster", key_values::a_lost_disk_starts_no_cluster),
         test("key_values::a_lost_disk_is_replaced", key_values::a_lost_disk_is_replaced),
+        test("key_values::a_corrupt_database_is_rejected", key_values::a_corrupt_database_is_rejected),
         test("key_values::a_burst_succeeds", key_values::a_burst_succeeds),
         test("key_values::every_write_is_applied_once", || run(key_values::every_write_is_applied_once)),
         test(
