@@ -4,9 +4,9 @@ use std::{io, io::BufRead as _, io::Read as _, io::Write as _, sync::Arc, sync::
 
 use quorate_journal::{Inbox, Tag};
 use quorate_machine::Either::Second;
-use quorate_raft::node::{Change, Command, Event, RaftNode};
+use quorate_raft::node::{Change, Command, Event, NodeId};
 
-use super::{Result, log::explain, map::Map, map::Operation, recipe::Node};
+use super::{Result, map::Map, map::Operation, recipe::Node, status};
 
 pub(super) const COMMANDS: &str =
     "the commands are put KEY VALUE, get KEY, members, leave, remove ID and replace ID";
@@ -42,21 +42,21 @@ impl Console {
         }
 
         let operation = match std::str::from_utf8(line)?.trim().splitn(3, ' ').collect::<Vec<_>>()[..] {
-            ["members"] => return self.query(describe),
+            ["members"] => return self.query(status::describe),
             ["get", key] => {
                 self.call(Command::Read)?;
                 let map = self.map.lock().expect("no panic");
                 return Ok(map.values.get(key).map_or("not set".into(), |value| format!("{value:?}")));
             }
             ["put", key, value] if !key.is_empty() => Operation::Put { key: key.into(), value: value.into() },
-            ["leave"] => Operation::Remove { id: self.query(|raft| raft.status().id)? },
+            ["leave"] => self.removal(self.query(|node| node.second().status().id)?)?,
             ["remove", id] => {
                 // A removal is permanent, so it must not affect a mistyped id.
                 let id = id.parse()?;
-                if !self.query(move |raft| raft.members().addresses().contains_key(&id))? {
+                if !self.query(move |node| node.second().members().addresses().contains_key(&id))? {
                     return Err(format!("{id} is not a member").into());
                 }
-                Operation::Remove { id }
+                self.removal(id)?
             }
             ["replace", id] => {
                 // The leader then adds the node again, as it adds any node that gossip reports.
@@ -69,6 +69,19 @@ impl Console {
         Ok("ok".into())
     }
 
+    /// Fails unless another voter stays.
+    fn removal(&self, id: NodeId) -> Result<Operation> {
+        self.call(Command::Read)?; // the map then has all earlier removals
+        let members = self.query(|node| node.second().members().clone())?;
+        let map = self.map.lock().expect("no panic");
+
+        let stays = |other: &NodeId| members.voters().contains(*other) && !map.removed.contains(other);
+        if !members.target().iter().any(|other| *other != id && stays(other)) {
+            return Err(format!("{id} is the last voter: let another node join first").into());
+        }
+        Ok(Operation::Remove { id })
+    }
+
     fn call(&self, command: Command) -> Result<()> {
         self.inbox.submit(TAG, Second(command))?;
         match self.outcomes.recv()? {
@@ -78,22 +91,9 @@ impl Console {
         }
     }
 
-    fn query<T: Send + 'static>(&self, query: impl FnOnce(&RaftNode) -> T + Send + 'static) -> Result<T> {
+    fn query<T: Send + 'static>(&self, query: impl FnOnce(&Node) -> T + Send + 'static) -> Result<T> {
         let (sender, result) = mpsc::channel();
-        self.inbox.visit(move |node, _| _ = sender.send(query(node.second())))?;
+        self.inbox.visit(move |node, _| _ = sender.send(query(node)))?;
         Ok(result.recv()?)
     }
-}
-
-fn describe(raft: &RaftNode) -> String {
-    if let Some(waiting) = raft.waiting() {
-        return explain(waiting);
-    }
-
-    let state = match raft.leader() {
-        None => "no leader".into(),
-        Some(leader) if raft.are_members_settled() => format!("leader {leader}"),
-        Some(leader) => format!("changing to {:?}, leader {leader}", raft.members().target()),
-    };
-    format!("voters {:?}, {state}", raft.members().voters().ids())
 }

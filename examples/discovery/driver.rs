@@ -8,11 +8,12 @@ use quorate_journal::{Bytes, NodeId, Output, Runner, Tag};
 use quorate_machine::Either::{First, Second};
 use quorate_raft::node as raft;
 
-use super::log::{REPLACE, explain, warn};
+use super::log::{REPLACE, explain, print, warn};
 use super::recipe::{self, Command, Discovery, Event, Node};
-use super::{Result, console, map::Map, tcp::Tcp, udp::Udp};
+use super::{Result, console, map::Map, status, tcp::Tcp, udp::Udp};
 
 const TICK: Duration = Duration::from_millis(250);
+const NO_MAJORITY: &str = "this node finds no majority of the voters, so it serves no reads or writes";
 
 pub(super) struct Driver {
     pub(super) id: NodeId,
@@ -25,6 +26,8 @@ pub(super) struct Driver {
     /// Takes the outcomes of the console's commands.
     pub(super) replies: Sender<raft::Event>,
     pub(super) last_tag: u64,
+    /// Whether the log says that this node has joined, and has reported no trouble since.
+    pub(super) has_joined: bool,
 }
 
 impl Driver {
@@ -83,15 +86,30 @@ impl Driver {
             self.submit(command);
         }
 
+        if let Some(command) = self.runner.visit(|node, _| status::publish(node)) {
+            self.submit(command);
+        }
+
         self.tcp.queues.retain(|(id, known), _| address(&mut self.runner, *id) == Some(*known));
+        self.runner.visit(|node, _| self.routes.retain(|id, _| node.first().member(*id).is_some()));
+        self.log_status(removed.contains(&self.id));
+    }
+
+    fn log_status(&mut self, is_leaving: bool) {
         self.runner.visit(|node, now| {
-            self.routes.retain(|id, _| node.first().member(*id).is_some());
             if let Some(waiting) = node.second().waiting() {
                 warn(&explain(waiting));
-            } else if removed.contains(&self.id) && node.second().members().voters().contains(self.id) {
+                self.has_joined = false;
+            } else if is_leaving && node.second().members().voters().contains(self.id) {
                 warn("this node is leaving, but is still a voter. Keep it running until it exits");
-            } else if removed.contains(&self.id) {
+            } else if is_leaving {
                 warn("waiting for a leader. If this lasts, check the voters, the seeds and the UDP port");
+            } else if status::lacks_majority(node) {
+                warn(&format!("{NO_MAJORITY}: {}", status::describe(node)));
+                self.has_joined = false;
+            } else if !self.has_joined && status::has_joined(node) {
+                print(&format!("{} has joined the cluster: {}", self.id, status::describe(node)));
+                self.has_joined = true;
             }
 
             let recent = node.second().last_ignored().filter(|ignored| now.since(ignored.at) < 4 * TICK);

@@ -14,6 +14,7 @@ mod log;
 pub(crate) mod map;
 pub(crate) mod recipe;
 mod start;
+mod status;
 mod tcp;
 mod udp;
 

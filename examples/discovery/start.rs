@@ -53,7 +53,18 @@ pub(super) fn run(options: &Options) -> Result<()> {
     thread::spawn(|| console.run());
 
     let discovery = Discovery::new(id, address.to_string().into());
-    let mut driver = Driver { id, runner, udp, routes: [].into(), tcp, discovery, map, replies, last_tag: 0 };
+    let mut driver = Driver {
+        id,
+        runner,
+        udp,
+        routes: [].into(),
+        tcp,
+        discovery,
+        map,
+        replies,
+        last_tag: 0,
+        has_joined: false,
+    };
     if bootstrap {
         driver.submit(Second(Command::NewCluster));
     }

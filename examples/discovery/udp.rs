@@ -20,7 +20,11 @@ impl Udp {
         if let Some(message) = message {
             datagram.extend(message.to_bytes(""));
         }
-        let _ = self.socket.send_to(&datagram, address); // gossip tolerates loss
+
+        // Gossip tolerates loss, but an error can last, as with an address of another IP version.
+        if let Err(error) = self.socket.send_to(&datagram, address) {
+            warn(&format!("cannot send a datagram to {address}: {error}"));
+        }
     }
 
     pub(super) fn keep_receiving(&self, inbox: &Inbox<Node>) {

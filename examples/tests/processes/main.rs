@@ -286,6 +286,13 @@ fn main() -> ExitCode {
             "members::bad_arguments_get_a_message_and_leave_no_directory",
             members::bad_arguments_get_a_message_and_leave_no_directory
         ),
+        test(
+            "members::members_names_a_dead_and_a_wiped_voter",
+            members::members_names_a_dead_and_a_wiped_voter
+        ),
+        test("members::a_lost_majority_is_logged", members::a_lost_majority_is_logged),
+        test("members::the_last_voter_cannot_leave", members::the_last_voter_cannot_leave),
+        test("members::a_failed_send_is_logged", members::a_failed_send_is_logged),
         test("members::bad_lines_get_a_message", members::bad_lines_get_a_message),
         test(
             "members::bad_datagrams_and_connections_are_dropped",

@@ -106,6 +106,11 @@ impl Cluster {
     }
 
     #[track_caller]
+    fn wait_for_members(&self, id: usize, ending: &str) {
+        eventually(ending, || self.nodes[&id].ask("members").ends_with(ending).then_some(()));
+    }
+
+    #[track_caller]
     fn wait_for_removal(&mut self, id: usize) {
         let mut node = self.nodes.remove(&id).unwrap();
         assert!(node.wait().success() && node.output().contains(REMOVED), "{}", node.output());
@@ -165,7 +170,7 @@ pub(crate) fn gossip_rejects_a_node_of_an_earlier_bootstrap() {
     cluster.seeds = vec![1];
     cluster.start(3);
     cluster.wait_for_voters(&[1, 3]);
-    assert_eq!(cluster.nodes[&2].ask("members"), "voters [n1, n2], no leader");
+    assert_eq!(cluster.nodes[&2].ask("members"), "voters [n1, n2], no leader, unreachable [n1]");
 
     cluster.wipe(2);
     cluster.start(2);
@@ -179,7 +184,7 @@ pub(crate) fn a_connection_rejects_a_node_of_an_earlier_bootstrap() {
     cluster.start(2);
     cluster.nodes[&1].wait_for(&format!("n2 {FOREIGN}"));
     cluster.nodes[&2].wait_for(&format!("n1 {FOREIGN}"));
-    assert_eq!(cluster.nodes[&2].ask("members"), "voters [n1, n2], no leader");
+    assert_eq!(cluster.nodes[&2].ask("members"), "voters [n1, n2], no leader, unreachable [n1]");
 
     // The node does not rely on its peer's check.
     let (mut stream, own) = cluster.connect(1);
@@ -317,6 +322,11 @@ pub(crate) fn an_operator_removes_a_node_whose_address_is_reused() {
     });
     cluster.wait_for_voters(&[1, 2, 4]);
 
+    // The leader has connected to that address for both ids, which is no sign of two processes with its own.
+    cluster.nodes[&4].wait_for("n4 has joined the cluster");
+    let log = cluster.nodes[&4].output();
+    assert!(!log.contains("two processes") && !log.contains("same id"), "{log}");
+
     cluster.start(3);
     cluster.wait_for_removal(3);
 }
@@ -337,6 +347,70 @@ pub(crate) fn a_wiped_first_node_waits_until_it_is_replaced() {
     cluster.expect(2, "replace 1", "ok");
     cluster.wait_for_voters(&[1, 2, 3]);
     cluster.expect(1, "get name", r#""Ada""#);
+}
+
+pub(crate) fn members_names_a_dead_and_a_wiped_voter() {
+    let mut cluster = Cluster::with_voters(&[1, 2, 3]);
+    cluster.wipe(3);
+    for id in [1, 2] {
+        cluster.wait_for_members(id, ", unreachable [n3]");
+    }
+
+    cluster.start(3);
+    for id in [1, 2] {
+        cluster.wait_for_members(id, ", waiting [n3]");
+    }
+    assert!(!cluster.nodes[&3].output().contains("has joined"));
+
+    cluster.expect(2, "replace 3", "ok");
+    cluster.nodes[&3].wait_for("n3 has joined the cluster: voters [n1, n2, n3], leader");
+    cluster.wait_for_voters(&[1, 2, 3]);
+}
+
+pub(crate) fn a_lost_majority_is_logged() {
+    let mut cluster = Cluster::with_voters(&[1, 2, 3]);
+    cluster.nodes[&3].wait_for("n3 has joined the cluster");
+    cluster.wipe(1);
+    cluster.wipe(2);
+    let survivor = &cluster.nodes[&3];
+    survivor.wait_for("finds no majority of the voters");
+    survivor.wait_for("no leader, unreachable [n1, n2]");
+
+    cluster.start(1);
+    cluster.start(2);
+    for node in cluster.nodes.values() {
+        node.wait_for(&Waiting::LostMajority.to_string());
+    }
+}
+
+pub(crate) fn the_last_voter_cannot_leave() {
+    let mut cluster = Cluster::with_voters(&[1]);
+    let is_rejected = |cluster: &Cluster, id: usize, command: &str| {
+        let response = cluster.nodes[&id].ask(command);
+        assert_ne!(response, "ok");
+        response.contains("n1 is the last voter").then_some(())
+    };
+    eventually("a rejection", || is_rejected(&cluster, 1, "leave"));
+    eventually("a rejection", || is_rejected(&cluster, 1, "remove 1"));
+
+    // Node 2 may still be a voter, but it does not count once its removal is stored.
+    cluster.start(2);
+    cluster.wait_for_voters(&[1, 2]);
+    eventually("the removal is accepted", || {
+        Some(cluster.nodes[&1].ask("remove 2")).filter(|it| it == "ok" || it.contains("n2 is not a member"))
+    });
+    eventually("a rejection", || is_rejected(&cluster, 1, "leave"));
+    cluster.wait_for_removal(2);
+    cluster.wait_for_voters(&[1]);
+}
+
+/// An IPv4 socket cannot send to an IPv6 address.
+pub(crate) fn a_failed_send_is_logged() {
+    let mut cluster = Cluster::with_voters(&[1]);
+    cluster.kill(1);
+    cluster.addresses[2] = cluster.addresses[2].replace("127.0.0.1", "[::1]");
+    cluster.start(1);
+    cluster.nodes[&1].wait_for(&format!("cannot send a datagram to {}", cluster.addresses[2]));
 }
 
 pub(crate) fn a_bootstrap_works_after_a_start_without_the_flag() {
