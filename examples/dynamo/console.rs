@@ -34,11 +34,15 @@ pub(super) fn run(node: &SyncSender<Arrival>, outcomes: &Receiver<Outcome>) -> i
         };
         node.send(Arrival::Command(command)).map_err(|_| io::Error::other("the node has stopped"))?;
 
-        if let Outcome::Values(values) = outcomes.recv().map_err(io::Error::other)? {
-            writeln!(io::stdout(), "{:?}", values.values().collect::<Vec<_>>())?;
-            printed.insert(key, values);
-        } else {
-            writeln!(io::stdout(), "error: fewer than two nodes have responded{caveat}")?;
+        match outcomes.recv().map_err(io::Error::other)? {
+            Outcome::Values(values) => {
+                writeln!(io::stdout(), "{:?}", values.values().collect::<Vec<_>>())?;
+                printed.insert(key, values);
+            }
+            Outcome::CatchingUp => writeln!(io::stdout(), "error: this node is still fetching its keys")?,
+            Outcome::Timeout | Outcome::PeersChanged => {
+                writeln!(io::stdout(), "error: fewer than two nodes have responded{caveat}")?;
+            }
         }
     }
     Ok(())

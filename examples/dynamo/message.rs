@@ -37,6 +37,8 @@ pub(crate) enum Outcome {
     Values(Values),
     /// Fewer than two replicas have responded. A put may still take effect.
     Timeout,
+    /// This process has not yet fetched its keys from all peers. The request had no effect.
+    CatchingUp,
     PeersChanged,
 }
 
@@ -69,5 +71,20 @@ pub(crate) enum Message {
     Repaired {
         key: String,
         values: Values,
+    },
+    /// A new process asks for the next key that it needs, or for the first one.
+    Fetch {
+        request: u64,
+        after: Option<String>,
+    },
+    Fetched {
+        request: u64,
+        key: String,
+        values: Values,
+    },
+    /// The sender has no further key for that process, but its peers may.
+    FetchedAll {
+        request: u64,
+        peers: Vec<NodeId>,
     },
 }

@@ -45,6 +45,10 @@ impl Peers {
         }
     }
 
+    pub(super) fn contains(&self, peer: NodeId) -> bool {
+        self.detectors.contains_key(&peer)
+    }
+
     pub(crate) fn ids(&self) -> impl Iterator<Item = NodeId> {
         self.detectors.keys().copied()
     }

@@ -1,6 +1,9 @@
 //! The keys that one node holds.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    ops::Bound,
+};
 
 use quorate_machine::{NodeId, Rng};
 
@@ -23,6 +26,8 @@ struct Entry {
     actor: Actor,
     /// The nodes that have confirmed these values since the key's latest repair began.
     confirmed: BTreeSet<NodeId>,
+    /// Whether these values have reached all owners.
+    is_repaired: bool,
 }
 
 impl Replica {
@@ -32,6 +37,11 @@ impl Replica {
 
     pub(crate) fn keys(&self) -> impl Iterator<Item = &String> {
         self.entries.keys()
+    }
+
+    pub(super) fn keys_after(&self, after: Option<&str>) -> impl Iterator<Item = &String> {
+        let start = after.map_or(Bound::Unbounded, Bound::Excluded);
+        self.entries.range::<str, _>((start, Bound::Unbounded)).map(|(key, _)| key)
     }
 
     pub(crate) fn get(&self, key: &str) -> Values {
@@ -66,9 +76,8 @@ impl Replica {
         keys
     }
 
-    /// Whether the current round of repair has reached all its keys.
-    pub(super) fn is_round_complete(&self) -> bool {
-        self.unrepaired.is_empty()
+    pub(super) fn is_repaired(&self, key: &str) -> bool {
+        self.entries.get(key).is_some_and(|entry| entry.is_repaired)
     }
 
     /// Notes that a node has these values, and drops the key once all its owners have what this replica has (a handoff).
@@ -79,6 +88,9 @@ impl Replica {
             entry.confirmed.insert(node);
         }
 
+        if owners.iter().all(|owner| *owner == self.id || entry.confirmed.contains(owner)) {
+            entry.is_repaired = true;
+        }
         if owners.iter().all(|owner| entry.confirmed.contains(owner)) {
             self.entries.remove(key);
         }
@@ -89,8 +101,10 @@ impl Replica {
             values: Values::new(),
             actor: (self.id, self.epochs.draw()),
             confirmed: BTreeSet::new(),
+            is_repaired: false,
         });
         entry.confirmed.clear();
+        entry.is_repaired = false;
         entry
     }
 }

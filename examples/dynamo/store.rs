@@ -1,5 +1,6 @@
 //! The store's state machine. It passes each input to the part that handles it.
 
+mod catch_up;
 mod repair;
 mod request;
 
@@ -11,7 +12,7 @@ use std::{
 
 use quorate_machine::{Clock, Durable, Input, InputOf, Machine, NodeId, OutboxOf, Rng, Seed, Tag, Time};
 
-use self::request::Request;
+use self::{catch_up::Fetch, request::Request};
 use super::{
     message::{Command, Event, Message, Outcome},
     peers::{HEARTBEAT_INTERVAL, Peers},
@@ -22,8 +23,10 @@ use super::{
 pub(crate) struct Store {
     pub(crate) peers: Peers,
     pub(crate) replica: Replica,
-    /// The rounds of repair that have ended since the peers last changed.
-    pub(crate) repair_rounds: u64,
+    /// Whether this process has fetched its keys. Until then it is a replica for others, but its own clients wait.
+    pub(crate) has_caught_up: bool,
+    /// The peers from which it still fetches them.
+    fetches: BTreeMap<NodeId, Fetch>,
     id: NodeId,
     clock: Clock,
     rng: Rng,
@@ -64,12 +67,14 @@ impl Store {
             Command::Put { key, write } => self.begin_request(now, tag, key, Some(write), out),
             Command::AddPeer(peer) => {
                 self.peers.add(now, peer);
-                self.repair_rounds = 0;
                 out.emit(Event { tag, outcome: Outcome::PeersChanged });
+                if !self.has_caught_up {
+                    self.fetch(peer, None, out);
+                }
             }
             Command::RemovePeer(peer) => {
                 self.peers.remove(peer);
-                self.repair_rounds = 0;
+                self.end_fetch(peer);
                 out.emit(Event { tag, outcome: Outcome::PeersChanged });
             }
         }
@@ -90,6 +95,9 @@ impl Store {
             Message::Response { request, values } => self.on_response(now, from, request, &values, out),
             Message::Repair { key, values } => self.on_repair(from, key, &values, out),
             Message::Repaired { key, values } => self.on_repaired(from, &key, &values),
+            Message::Fetch { request, after } => self.on_fetch(from, request, after.as_deref(), out),
+            Message::Fetched { request, key, values } => self.on_fetched(from, request, key, &values, out),
+            Message::FetchedAll { request, peers } => self.on_fetched_all(from, request, &peers),
         }
     }
 
@@ -99,6 +107,7 @@ impl Store {
             out.send(peer, Message::Heartbeat);
         }
 
+        self.retry_fetches(out);
         self.retry_requests(now, out);
         self.repair_next_keys(out);
     }
@@ -130,7 +139,8 @@ impl Durable for Store {
         Ok(Self {
             peers: Peers::new(id),
             replica,
-            repair_rounds: 0,
+            has_caught_up: false,
+            fetches: BTreeMap::new(),
             id,
             clock,
             rng,

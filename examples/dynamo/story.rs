@@ -138,7 +138,9 @@ impl Cluster {
         loop {
             match self.step() {
                 Some(Event { tag: it, outcome: Outcome::Values(values) }) if it == tag => return Ok(values),
-                Some(Event { outcome: Outcome::Timeout, .. }) => return Err("a request has timed out".into()),
+                Some(Event { outcome: Outcome::Timeout | Outcome::CatchingUp, .. }) => {
+                    return Err("a request has timed out".into());
+                }
                 _ => {}
             }
         }
@@ -157,8 +159,8 @@ impl Cluster {
 
     /// Whether a node knows exactly the running ones, and holds only its own keys, as their other owners do.
     fn has_settled(&self, id: NodeId) -> bool {
-        let Store { peers, replica, .. } = self.store(id);
-        if !peers.ids().eq(self.running.iter().copied().filter(|other| *other != id)) {
+        let Store { peers, replica, has_caught_up, .. } = self.store(id);
+        if !has_caught_up || !peers.ids().eq(self.running.iter().copied().filter(|other| *other != id)) {
             return false;
         }
 

@@ -2,7 +2,7 @@
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "a driver has a clock and threads")]
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     error::Error,
     io::{self, Write as _},
     net::{SocketAddr, UdpSocket},
@@ -29,9 +29,6 @@ type Message = <Node as Machine>::Message;
 
 /// Distinguishes this cluster's datagrams from stray ones. A datagram is the label, the sender, the receiver and the message.
 const LABEL: &str = "dynamo";
-
-/// How many rounds of repair are logged after a membership change. With few keys, a round ends at every tick.
-const ROUNDS_LOGGED: u64 = 2;
 
 pub(super) enum Arrival {
     Message(NodeId, Message),
@@ -93,14 +90,22 @@ fn drive(
     let now = || Time::ZERO + started.elapsed();
     // Gossip reports the addresses, and both halves use them.
     let mut routes = BTreeMap::new();
-    let mut logged_rounds = ROUNDS_LOGGED; // none is due before the first peer is up
+    let mut has_caught_up = false;
+    // The addresses for which an error has been logged since the peers last changed.
+    let mut failing = BTreeSet::new();
 
     loop {
         while let Some(effect) = node.poll(now()) {
             match effect {
                 Effect::Send { to, message } => {
-                    if let Some(address) = routes.get(&to) {
-                        send(socket, address, &postcard::to_vec(&(LABEL, id, to, message))?);
+                    let Some(address) = routes.get(&to) else { continue };
+                    let datagram = postcard::to_vec(&(LABEL, id, to, message))?;
+
+                    // Both halves tolerate loss, but an error can last, as with an address of another IP version.
+                    if let Err(error) = send(socket, address, &datagram)
+                        && failing.insert(address.clone())
+                    {
+                        eprintln!("cannot send a datagram to {}: {error}", String::from_utf8_lossy(address));
                     }
                 }
                 Effect::Persist { .. } => {} // neither half writes records
@@ -113,7 +118,7 @@ fn drive(
                             routes.extend(event.route());
                             report(&event)?;
                         }
-                        Second(Event { outcome: Outcome::PeersChanged, .. }) => logged_rounds = 0,
+                        Second(Event { outcome: Outcome::PeersChanged, .. }) => failing.clear(),
                         Second(Event { outcome, .. }) => console.send(outcome)?,
                     }
                 }
@@ -121,9 +126,9 @@ fn drive(
         }
         routes.retain(|id, _| node.machine().first().member(*id).is_some());
 
-        while logged_rounds < node.machine().second().repair_rounds.min(ROUNDS_LOGGED) {
-            logged_rounds += 1;
-            eprintln!("finished repair round {logged_rounds} after the membership change");
+        if !has_caught_up && node.machine().second().has_caught_up {
+            has_caught_up = true;
+            eprintln!("{id} has fetched its keys, and serves requests");
         }
 
         match arrivals.recv_timeout(node.timeout(now())) {
@@ -150,10 +155,10 @@ fn report(event: &gossip::Event) -> Result<()> {
     Ok(())
 }
 
-fn send(socket: &UdpSocket, address: &gossip::Bytes, datagram: &[u8]) {
-    if let Ok(address) = String::from_utf8_lossy(address).parse::<SocketAddr>() {
-        let _ = socket.send_to(datagram, address); // both halves tolerate loss
-    }
+fn send(socket: &UdpSocket, address: &gossip::Bytes, datagram: &[u8]) -> Result<()> {
+    let address: SocketAddr = std::str::from_utf8(address)?.parse()?;
+    socket.send_to(datagram, address)?;
+    Ok(())
 }
 
 fn receive(id: NodeId, socket: &UdpSocket, arrivals: &SyncSender<Arrival>) {

@@ -1,7 +1,7 @@
 //! Anti-entropy. Each node goes through its keys again and again, and sends each to its owners.
 //!
-//! This one rule fills a node that has joined or restarted, replaces the copies of a dead one, returns the writes that
-//! another node has taken in place of an owner, and merges the two sides of a partition.
+//! This one rule replaces the copies of a dead node, returns the writes that another node has taken in place of an
+//! owner, and merges the two sides of a partition.
 
 use quorate_machine::{NodeId, OutboxOf};
 
@@ -20,10 +20,6 @@ impl Store {
                     out.send(owner, Message::Repair { key: key.clone(), values: self.replica.get(&key) });
                 }
             }
-        }
-
-        if self.replica.is_round_complete() {
-            self.repair_rounds += 1;
         }
     }
 

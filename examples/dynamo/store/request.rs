@@ -70,7 +70,8 @@ impl Store {
         for (id, request) in self.requests.clone() {
             let age = now.since(request.began_at);
             if age >= TIMEOUT {
-                out.emit(Event { tag: request.tag, outcome: Outcome::Timeout });
+                let outcome = if self.fetches.is_empty() { Outcome::Timeout } else { Outcome::CatchingUp };
+                out.emit(Event { tag: request.tag, outcome });
                 self.requests.remove(&id);
             } else if age >= RETRY_AFTER {
                 self.ask_replicas(now, id, out);
@@ -81,7 +82,7 @@ impl Store {
     fn ask_replicas(&mut self, now: Time, id: u64, out: &mut OutboxOf<Self>) {
         let Request { key, write, values, responded, .. } = self.requests[&id].clone();
         let replicas = self.peers.replicas(now, &key);
-        if replicas.len() < QUORUM {
+        if !self.has_caught_up || replicas.len() < QUORUM {
             return;
         }
 

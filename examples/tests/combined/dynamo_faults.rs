@@ -166,7 +166,10 @@ impl Subject for Dynamo {
     /// All nodes know each other, and each key is on exactly its owners, with the same values.
     fn at_rest(&self, view: &View<'_, Self>) -> Result<(), String> {
         for id in view.core().iter() {
-            let Store { peers, replica, .. } = store(view, id).ok_or("a node is down")?;
+            let Store { peers, replica, has_caught_up, .. } = store(view, id).ok_or("a node is down")?;
+            if !has_caught_up {
+                return Err(format!("{id} still fetches its keys"));
+            }
             if !peers.ids().eq(view.core().without(id).iter()) {
                 return Err(format!("{id} has the wrong peers"));
             }

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, time::Duration};
 
-use quorate_machine::{Durable as _, Effect, NodeId, Seed, Stepper, Time};
+use quorate_machine::{Durable as _, Effect, Lab, NodeId, Rng, Seed, Stepper, Time};
 use quorate_sim::depth;
 
 use crate::dynamo::{
@@ -15,11 +15,25 @@ const OWN: NodeId = NodeId(1);
 const PEERS: [NodeId; 3] = [NodeId(2), NodeId(3), NodeId(4)];
 const NOW: Time = Time::ZERO;
 
-/// A node, and a key that belongs on its three peers.
+fn new_process(seed: u64) -> Stepper<Store> {
+    Stepper::new(Store::recover(OWN, (), Seed::from_parts(seed, 0), NOW).unwrap())
+}
+
+/// Returns the id of the first fetch from that peer.
+fn add_peer(node: &mut Stepper<Store>, peer: NodeId) -> u64 {
+    node.submit(NOW, Command::AddPeer(peer));
+    loop {
+        if let Effect::Send { message: Message::Fetch { request, .. }, .. } = node.poll(NOW).unwrap() {
+            return request;
+        }
+    }
+}
+
+/// A node that has caught up, and a key that belongs on its three peers.
 fn start(seed: u64) -> (Stepper<Store>, String) {
-    let mut node = Stepper::new(Store::recover(OWN, (), Seed::from_parts(seed, 0), NOW).unwrap());
-    for peer in PEERS {
-        node.submit(NOW, Command::AddPeer(peer));
+    let mut node = new_process(seed);
+    for (peer, request) in PEERS.map(|peer| (peer, add_peer(&mut node, peer))) {
+        node.receive(NOW, peer, Message::FetchedAll { request, peers: Vec::new() });
     }
 
     let mut keys = (0..).map(|number| format!("key {number}"));
@@ -155,6 +169,121 @@ fn a_get_merges_two_responses() {
 fn a_peer_that_never_sends_a_heartbeat_is_skipped() {
     let (node, key) = start(1);
     assert_eq!(node.machine().peers.replicas(NOW + Duration::from_secs(2), &key), [OWN]);
+}
+
+#[test]
+fn a_new_process_waits_for_the_peers_of_its_peers_until_they_are_gone() {
+    let [seed, other, _] = PEERS;
+    let mut node = new_process(1);
+    let request = add_peer(&mut node, seed);
+    let end = Message::FetchedAll { request, peers: vec![OWN, other] };
+    node.receive(NOW, seed, end.clone());
+    assert!(!node.machine().has_caught_up);
+
+    add_peer(&mut node, other);
+    node.receive(NOW, seed, end.clone());
+    node.receive(NOW, other, end);
+    assert!(!node.machine().has_caught_up, "that response is not for the fetch from this peer");
+
+    node.submit(NOW, Command::RemovePeer(other));
+    assert!(node.machine().has_caught_up);
+}
+
+#[test]
+fn a_process_that_has_not_caught_up_performs_no_request() {
+    let mut node = new_process(1);
+    add_peer(&mut node, PEERS[0]);
+    node.submit(NOW, Command::RemovePeer(PEERS[0]));
+    assert!(!node.machine().has_caught_up, "its only peer is gone");
+
+    add_peer(&mut node, PEERS[1]);
+    let write = Write { value: "value".to_owned(), context: Values::new().context() };
+    node.submit(NOW, Command::Put { key: "key".to_owned(), write });
+    assert!(sent(&mut node, 0).iter().all(|message| matches!(message, Message::Fetch { .. })));
+
+    loop {
+        if let Effect::Emit(event) = node.poll(NOW + Duration::from_secs(3)).unwrap() {
+            assert!(matches!(event.outcome, Outcome::CatchingUp));
+            break;
+        }
+    }
+}
+
+#[test]
+fn a_node_that_does_not_own_a_key_fetches_it_only_until_the_owners_have_it() {
+    let (mut node, _) = start(1);
+    let asking = PEERS[0];
+    let mut keys = (0..).map(|number| format!("key {number}"));
+    let key = keys.find(|key| !node.machine().peers.owners(key).contains(&asking)).unwrap();
+    let gets_key = |node: &mut Stepper<Store>, peer| {
+        node.receive(NOW, peer, Message::Fetch { request: 0, after: None });
+        sent(node, 0).iter().any(|message| matches!(message, Message::Fetched { .. }))
+    };
+
+    let values = write(&mut node, &key, "value");
+    assert!(gets_key(&mut node, asking));
+
+    confirm(&mut node, &PEERS[1..], &key, &values);
+    assert!(!gets_key(&mut node, asking));
+    assert!(gets_key(&mut node, PEERS[1]));
+
+    write(&mut node, &key, "another value");
+    assert!(gets_key(&mut node, asking));
+}
+
+/// No repair arrives, and a fifth of the other messages are lost, so many keys have only two copies.
+#[test]
+fn a_rolling_restart_loses_no_write() {
+    let ids = [1, 2, 3, 4, 5].map(NodeId);
+    let start = |lab: &mut Lab<Store>, id: NodeId| {
+        lab.start(id, id).unwrap();
+        for peer in ids.into_iter().filter(|peer| *peer != id) {
+            lab.submit(id, Command::AddPeer(peer));
+        }
+    };
+    let catch_up = |lab: &mut Lab<Store>, id: NodeId| {
+        while !lab.node(id).unwrap().has_caught_up {
+            assert!(lab.now() < NOW + Duration::from_secs(600), "{id} does not catch up");
+            lab.run(Duration::from_millis(10));
+        }
+    };
+
+    for seed in depth::seeds(5) {
+        let mut lab = Lab::with_seed(seed);
+        let mut rng = Rng::new(seed);
+        lab.lose(move |_, _, message| matches!(message, Message::Repair { .. }) || rng.below(5) == 0);
+        for id in ids {
+            start(&mut lab, id);
+        }
+        catch_up(&mut lab, OWN);
+
+        let mut acknowledged = Vec::new();
+        for key in (0..50).map(|number| format!("key {number}")) {
+            let write = Write { value: "value".to_owned(), context: Values::new().context() };
+            let tag = lab.submit(OWN, Command::Put { key: key.clone(), write });
+            loop {
+                let (id, event) = lab.next_event(Duration::from_secs(5)).unwrap();
+                if (id, event.tag) != (OWN, tag) {
+                    continue;
+                }
+                if let Outcome::Values(_) = event.outcome {
+                    acknowledged.push(key);
+                }
+                break;
+            }
+        }
+        assert!(acknowledged.len() > 25);
+
+        for id in ids {
+            lab.crash(id);
+            start(&mut lab, id);
+            catch_up(&mut lab, id);
+        }
+        for key in &acknowledged {
+            let copies = ids.iter().filter(|id| !lab.node(**id).unwrap().replica.get(key).is_empty());
+            assert!(copies.count() >= 2, "seed {seed}: {key}");
+        }
+    }
 }
 
 #[test]

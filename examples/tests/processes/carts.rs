@@ -38,19 +38,7 @@ fn expect(node: &Process, command: &str, value: &str) -> String {
     })
 }
 
-/// Waits until a node has logged two rounds of repair since it has found the next process of a peer.
-fn wait_for_repair(node: &Process, peer_is_up: &str, earlier_processes: usize) {
-    node.wait_until("two rounds of repair", |output| {
-        let Some(since_up) = output.split(peer_is_up).skip(earlier_processes + 1).last() else {
-            return false;
-        };
-        since_up.contains("finished repair round 1") && since_up.contains("finished repair round 2")
-    });
-    assert!(!node.output().contains("repair round 3"), "{}", node.output());
-}
-
-/// An acknowledged put is on two nodes, so it survives one kill. A round of repair can lose datagrams, so each kill has keys of
-/// its own, and a later one does not rely on them.
+/// An acknowledged put is on two nodes, so it survives one kill.
 pub(crate) fn keys_survive_a_kill_of_each_process() {
     let addresses = free_udp_addresses::<3>();
     let mut nodes = [0, 1, 2].map(|id| start(id, &addresses));
@@ -72,15 +60,42 @@ pub(crate) fn keys_survive_a_kill_of_each_process() {
         read_all(&nodes[(id + 2) % 3]);
         expect(&nodes[other], &format!("put killed n{id}"), &format!("n{id}"));
 
-        let is_up = format!("n{id} is up");
-        let earlier_processes = nodes[other].output().matches(&is_up).count();
         nodes[id] = start(id, &addresses);
-        wait_for_repair(&nodes[other], &is_up, earlier_processes);
-        wait_for_repair(&nodes[id], &format!("n{other} is up"), 0);
-
+        nodes[id].wait_for("has fetched its keys");
         read_all(&nodes[id]);
         expect(&nodes[id], "get killed", &format!("n{id}"));
     }
+}
+
+/// Repair alone would need several seconds for these keys.
+pub(crate) fn a_rolling_restart_loses_no_write() {
+    const KEYS: usize = 1_000;
+
+    let addresses = free_udp_addresses::<3>();
+    let mut nodes = [0, 1, 2].map(|id| start(id, &addresses));
+    for node in &nodes {
+        node.wait_for("has fetched its keys");
+    }
+    for key in 0..KEYS {
+        expect(&nodes[0], &format!("put key{key} value"), "value");
+    }
+
+    for (id, node) in nodes.iter_mut().enumerate() {
+        node.kill();
+        *node = start(id, &addresses);
+        eventually("a response", || (node.ask("get nothing") == "[]").then_some(()));
+    }
+    for key in 0..KEYS {
+        expect(&nodes[0], &format!("get key{key}"), "value");
+    }
+}
+
+/// An IPv4 socket cannot send to an IPv6 address.
+pub(crate) fn a_failed_send_is_logged() {
+    let [address, seed] = free_udp_addresses();
+    let seed = seed.replace("127.0.0.1", "[::1]");
+    let (node, _) = Process::server(child("dynamo").args(["1", &address, &seed]));
+    node.wait_for(&format!("cannot send a datagram to {seed}"));
 }
 
 pub(crate) fn a_put_replaces_only_what_its_console_has_printed() {

@@ -100,6 +100,8 @@ fn main() -> ExitCode {
             "carts::bad_lines_get_a_message_and_bad_datagrams_are_dropped",
             carts::bad_lines_get_a_message_and_bad_datagrams_are_dropped
         ),
+        test("carts::a_rolling_restart_loses_no_write", carts::a_rolling_restart_loses_no_write),
+        test("carts::a_failed_send_is_logged", carts::a_failed_send_is_logged),
         test("carts::bad_arguments_get_a_message", carts::bad_arguments_get_a_message),
         test(
             "carts::a_second_process_with_the_same_id_exits",
