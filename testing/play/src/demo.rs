@@ -29,8 +29,8 @@ pub(crate) trait Demo: Default + 'static {
     /// Returns the node's configuration, or `None` if these nodes cannot form a cluster.
     fn config(id: NodeId, nodes: &[NodeId]) -> Option<<Self::Machine as Durable>::Config>;
 
-    /// The command that creates a cluster, if the protocol needs one. A scene begins after that.
-    fn new_cluster() -> Option<<Self::Machine as Machine>::Command> {
+    /// The command that an operator submits to this node to create a cluster, if any. A scene begins after that.
+    fn new_cluster(_id: NodeId) -> Option<<Self::Machine as Machine>::Command> {
         None
     }
 
@@ -53,6 +53,9 @@ pub(crate) trait Demo: Default + 'static {
     /// The node has crashed, so its pending requests get no response.
     fn on_crash(&mut self, _context: &mut Context<'_, Self::Machine>) {}
 
+    /// The node has frozen.
+    fn on_freeze(&mut self, _context: &mut Context<'_, Self::Machine>) {}
+
     /// The node has taken a step, and its events have been handled.
     fn after_step(&mut self, _context: &mut Context<'_, Self::Machine>) {}
 
@@ -69,7 +72,7 @@ pub(crate) trait Demo: Default + 'static {
 
     /// Returns one caption for each change that a step has made.
     fn describe_step(
-        &self,
+        &mut self,
         _id: NodeId,
         _before: &Self::Machine,
         _after: &Self::Machine,

@@ -1,5 +1,7 @@
 //! The data of the diagram that the page draws beside a protocol's network.
 
+use std::collections::BTreeMap;
+
 use serde::Serialize;
 
 /// How many entries at the end of a log the page can show.
@@ -26,13 +28,20 @@ pub(crate) enum Figure {
     },
     /// A plot of one node's φ for each of its peers over time.
     Phi {
-        observer: u64,
         thresholds: &'static [f64],
         /// The upper end of the φ axis.
         top: f64,
-        /// For each peer, its id and the samples of time and φ.
-        curves: Vec<(u64, Vec<(u64, f64)>)>,
+        /// The plot of each observer, with the time at which it has replaced the previous one.
+        plots: Vec<(u64, PhiPlot)>,
     },
+}
+
+/// One node's φ for its peers, for as long as that node runs.
+#[derive(Debug, Serialize)]
+pub(crate) struct PhiPlot {
+    pub(crate) observer: u64,
+    /// For each peer, the samples of time and φ.
+    pub(crate) curves: BTreeMap<u64, Vec<(u64, f64)>>,
 }
 
 /// An event in a space-time diagram.

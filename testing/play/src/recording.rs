@@ -27,6 +27,9 @@ pub(crate) struct Recording {
     /// Each change of the consistency verdict, with its time.
     #[serde(rename = "rulings")]
     pub(crate) verdicts: Vec<(u64, ConsistencyVerdict)>,
+    /// The time at which the recording has reached its limit of messages, and ends before the scene does.
+    #[serde(rename = "limit")]
+    pub(crate) truncated_at: Option<u64>,
     /// The fault schedule that replays the scene in the simulator.
     pub(crate) plan: Option<Plan>,
     pub(crate) figure: Option<Figure>,

@@ -44,10 +44,20 @@ pub(crate) fn simulate<S: Demo>(scene: &Scene) -> Recording {
     let mut simulator = Simulator::<S>::new(scene);
     for (at, action) in scene.actions.iter().filter(|(at, _)| *at <= scene.until) {
         simulator.advance(Time::ZERO + *at);
+        if simulator.is_full() {
+            break;
+        }
         simulator.apply(action);
     }
     simulator.advance(Time::ZERO + scene.until);
-    let figure = simulator.demo.figure(&simulator.world.ids, Time::ZERO + scene.until);
+
+    let end = simulator.world.lab.now();
+    if simulator.is_full() {
+        simulator.world.recording.truncated_at = Some(micros(end));
+        simulator.announce(format!("The recording ends here, at its limit of {MESSAGES_MAX} messages."));
+    }
+
+    let figure = simulator.demo.figure(&simulator.world.ids, end);
     Recording { nodes: simulator.timelines.into_values().collect(), figure, ..simulator.world.recording }
 }
 
@@ -93,8 +103,11 @@ impl<S: Demo> Simulator<S> {
 
     /// Gives the nodes the disks of a new cluster that has held no election yet.
     fn create_cluster(&mut self) {
-        let Some(command) = S::new_cluster() else { return };
         let ids = &self.world.ids;
+        let commands: Vec<_> = ids.iter().filter_map(|id| Some((*id, S::new_cluster(*id)?))).collect();
+        if commands.is_empty() {
+            return;
+        }
 
         let mut first_start = Lab::<S::Machine>::with_seed(self.seed);
         for id in ids {
@@ -103,7 +116,9 @@ impl<S: Demo> Simulator<S> {
                 return;
             }
         }
-        first_start.submit(NodeId(1), command);
+        for (id, command) in commands {
+            first_start.submit(id, command);
+        }
         first_start.run(ELECTION_TIMEOUT / 2);
 
         for id in ids {
@@ -129,9 +144,13 @@ impl<S: Demo> Simulator<S> {
         });
     }
 
-    /// Runs all steps that are due by `until`.
+    const fn is_full(&self) -> bool {
+        self.world.recording.messages.len() >= MESSAGES_MAX
+    }
+
+    /// Runs all steps that are due by `until`, unless the recording is full before that.
     fn advance(&mut self, until: Time) {
-        while self.world.recording.messages.len() < MESSAGES_MAX {
+        while !self.is_full() {
             let Some(id) = self.world.lab.next_step(until) else { return };
             self.after_step(id);
         }
@@ -312,6 +331,7 @@ impl<S: Demo> Simulator<S> {
         }
         self.world.lab.pause(id);
         self.announce(format!("{id} freezes, as in a long garbage collection pause."));
+        self.demo.on_freeze(&mut self.world.context(id));
     }
 }
 

@@ -9,6 +9,7 @@ const isInside = (inner, outer) =>
 const overlap = (a, b) => a.left < b.right && b.left < a.right && a.top < b.bottom && b.top < a.bottom;
 /** Returns whether the page has handled the key, so that the browser would not. */
 const press = (key, repeat) => !document.activeElement.dispatchEvent(new KeyboardEvent('keydown', { key, repeat, bubbles: true, cancelable: true }));
+const beginLesson = wanted => begin(LESSONS.findIndex(({ name }) => name === wanted));
 
 function checkControls() {
   for (const control of every(':is(header, footer) :is(button, select, input), #note')) {
@@ -16,6 +17,11 @@ function checkControls() {
     const isOnTop = control.contains(document.elementFromPoint(x + width / 2, y + height / 2));
     check(isOnTop && isInside(box(control), new DOMRect(0, 0, innerWidth, innerHeight)), `${control.id || control.textContent} is out of view`);
   }
+  for (const control of PHONE.matches ? every('button, select') : []) {
+    check(Math.min(box(control).width, box(control).height) >= 44, `${control.id || control.textContent} is too small to tap`);
+  }
+  for (const button of every('button')) check(button.scrollWidth <= button.clientWidth, `"${button.textContent}" is cut off`);
+  check(every('#save, #speed').length === 2, 'the export or the speed is hidden');
   const main = document.querySelector('main');
   check(main.scrollWidth <= main.clientWidth, 'the page scrolls sideways');
   check($('note').scrollHeight <= $('note').clientHeight + 1, 'the note is cut off');
@@ -79,7 +85,7 @@ function checkKeys() {
 }
 
 async function checkGossip() {
-  await begin(LESSONS.findIndex(({ name }) => name === 'gossip'));
+  await beginLesson('gossip');
   check($('calls').textContent === 'Update U', 'no button for an update');
   // Just before a node receives the update, that message is in flight.
   jump(after(stops[0].event.at) - 1);
@@ -91,10 +97,66 @@ async function checkGossip() {
 }
 
 async function checkSplitVote() {
-  await begin(LESSONS.findIndex(({ name }) => name === 'split-vote'));
+  await beginLesson('split-vote');
   press('w');
   const [, , timeouts] = scene.actions.findLast(([, name]) => name === 'timeouts');
   check(new Set(timeouts.split('.')).size === scene.nodes, 'an early action leaves equal timeouts for ever');
+}
+
+async function openUrl(fragment, state = null) {
+  history.replaceState(state, '', `#${fragment}`);
+  await start();
+}
+
+async function checkNextEvent() {
+  await openUrl('show=gossip;nodes=30;at=3000;3000:freeze=9');
+  for (let presses = 0; presses < 3; presses++) await nextEvent();
+  check($('stages').querySelector('.caption').textContent.includes('declares n9 dead'), '"Next event" stops where the recording ends');
+}
+
+async function checkLimit() {
+  await beginLesson('phi');
+  films[0].limit = 3000000;
+  advance(LENGTH);
+  check(!playing && $('note').textContent.includes('limit of messages'), 'no notice of the limit');
+}
+
+async function checkStoppedNodes() {
+  await beginLesson('ring');
+  jump(990);
+  choose(3);
+  check(every('.arc.moved').length > 0, 'the ring of a crashed node is shown');
+
+  await openUrl('show=phi;nodes=3;at=1500;1000:crash=1');
+  check(every('.figure svg')[0].textContent.includes("n2's φ for n1"), 'the φ of a crashed node is shown');
+}
+
+async function checkLinkMenu() {
+  await beginLesson('crash');
+  $('link').selectedIndex = 3;
+  $('link').dispatchEvent(new Event('change'));
+  check($('link').value === '1-4' && !cuts().size, 'selecting a link cuts it');
+  $('cut').click();
+  check(scene.actions.some(([, name, link]) => name === 'cut' && link === '1-4'), 'the selected link is not cut');
+}
+
+async function checkHistory() {
+  await beginLesson('crash');
+  jump(1000);
+  // All frames share the browser's history, so going back would disturb the others.
+  let previous;
+  history.pushState = (...entry) => { previous = history.state; history.replaceState(...entry); };
+  act('read', 2);
+  delete history.pushState;
+  const [fragment, state] = [location.hash.slice(1), history.state];
+  await openUrl('crash', previous);
+  check(now === 1000, 'Back restarts the lesson');
+
+  latest = 0; // as after a reload
+  await openUrl(fragment, state);
+  check(LESSONS[latest].name === 'crash', 'a reload forgets the lesson');
+  await openUrl('show=ring;100:get=1');
+  check(LESSONS[latest].name === 'ring', 'a link leads back to the lesson of another protocol');
 }
 
 async function checkAutoplay() {
@@ -110,8 +172,7 @@ async function checkAutoplay() {
 async function checkUrls() {
   for (const [fragment, reason] of [['nonsense', 'no lesson "nonsense"'], ['seed=%', 'malformed'], ['nodes=%3Cb%3Ex', '"nodes=<b>x"'],
     ['9:crash=5;nodes=3', '"9:crash=5"']]) {
-    history.replaceState(null, '', `#${fragment}`);
-    await start();
+    await openUrl(fragment);
     check($('note').textContent.includes(reason) && !every('.node').length, 'no error');
     check(every('#stages a').length === LESSONS.length, 'no list of lessons');
     checkControls();
@@ -125,8 +186,13 @@ addEventListener('load', async () => {
     for (const [nth, lesson] of LESSONS.entries()) await checkLesson(lesson, nth);
     await checkGossip();
     await checkSplitVote();
+    await checkNextEvent();
+    await checkLimit();
+    await checkStoppedNodes();
+    await checkLinkMenu();
     await checkAutoplay();
     await checkUrls();
+    await checkHistory();
   } catch (error) {
     problems.add(error.stack);
   }

@@ -7,11 +7,16 @@ use quorate_subjects::browse;
 
 const SIZES: [(u32, u32); 3] = [(1366, 700), (1440, 790), (390, 664)];
 
-/// The page with `browser.js`, and with a stub of the server that knows the lessons and two invalid scenes.
+/// A scene in which the first observer of φ crashes.
+const PHI_SCENE: &str = "show=phi;nodes=3;1000:crash=1";
+
+/// The page with `browser.js`, and with a stub of the server that knows the lessons, [`PHI_SCENE`] and two invalid
+/// scenes. It omits the events after the requested time.
 fn page_with_checks() -> String {
     let record = |scene: &str| film(&scene.parse().expect("a scene"));
     let recordings: BTreeMap<_, _> =
         LESSONS.iter().map(|lesson| (lesson.name, record(lesson.scene))).collect();
+    let phi = record(PHI_SCENE);
     let error = |scene: &str| scene.parse::<Scene>().expect_err("an invalid scene").to_string();
     let markup = error("nodes=<b>x");
     let absent_node = error("nodes=3;9:crash=5");
@@ -21,7 +26,9 @@ fn page_with_checks() -> String {
         async function filmHere(text) {{
           if (text.includes('<b>')) throw new Error({markup:?});
           if (/nodes=3.*9:crash=5/.test(text)) throw new Error({absent_node:?});
-          return FILMS[LESSONS[latest].name];
+          if (text.includes('1000:crash=1')) return {phi:?};
+          const until = 1000 * text.match(/until=(\\d+)/)[1], films = JSON.parse(FILMS[LESSONS[latest].name]);
+          return JSON.stringify(films.map(film => ({{ ...film, news: film.news.filter(({{ at }}) => at <= until) }})));
         }}</script><script>",
         serde_json::to_string(&recordings).expect("JSON")
     );

@@ -1,13 +1,12 @@
 //! Checks the central claim of each lesson against its own recording.
 
-use std::{collections::BTreeSet, ops::RangeInclusive};
+use std::collections::BTreeSet;
 
 use quorate_play::LESSONS;
 use quorate_sim::depth;
 use serde_json::{Deserializer, Value};
 
-/// A time after the end of every recording.
-const END: u64 = u64::MAX;
+use crate::recording::{END, Recording, list, number, recordings, text};
 
 /// Simulates a lesson with several seeds, and returns the recording of each of its `N` protocols.
 fn play<const N: usize>(name: &str) -> impl Iterator<Item = [Recording; N]> {
@@ -19,91 +18,6 @@ fn play<const N: usize>(name: &str) -> impl Iterator<Item = [Recording; N]> {
 fn variants(scene: &str) -> impl Iterator<Item = String> {
     let seeds = if depth::is_full() { 1..=5 } else { 1..=1 };
     seeds.map(move |seed| format!("{scene};seed={seed}"))
-}
-
-fn recordings(scene: &str) -> Vec<Recording> {
-    let Value::Array(recordings) = crate::record(scene) else { unreachable!("no list") };
-    recordings.into_iter().map(Recording).collect()
-}
-
-fn list(value: &Value) -> impl DoubleEndedIterator<Item = &Value> {
-    value.as_array().expect("a list").iter()
-}
-
-fn text(value: &Value) -> &str {
-    value.as_str().expect("a text")
-}
-
-fn number(value: &Value) -> u64 {
-    value.as_u64().expect("a whole number")
-}
-
-/// The recording of one protocol, as the page receives it. `src/recording.rs` explains its keys: `news` are
-/// the events, `mail` the messages, `looks` the views of a node, and `rulings` the consistency verdicts.
-/// Views and verdicts are pairs of a time and a value.
-#[derive(Debug)]
-struct Recording(Value);
-
-impl Recording {
-    /// The events whose caption contains this text.
-    fn events(&self, part: &str) -> impl Iterator<Item = &Value> {
-        list(&self.0["news"]).filter(move |event| text(&event["text"]).contains(part))
-    }
-
-    /// The time of the first caption that contains this text.
-    fn time_of(&self, part: &str) -> u64 {
-        number(&self.events(part).next().expect(part)["at"])
-    }
-
-    /// Pairs of a time and the node's state from then on.
-    fn views(&self, node: usize) -> &[Value] {
-        self.0["nodes"][node - 1]["looks"].as_array().expect("a node")
-    }
-
-    /// The visible state of a node at a time, in microseconds.
-    fn view(&self, node: usize, at: u64) -> &Value {
-        &self.views(node).iter().rfind(|view| number(&view[0]) <= at).expect("a started node")[1]
-    }
-
-    fn nodes(&self) -> RangeInclusive<usize> {
-        1..=list(&self.0["nodes"]).count()
-    }
-
-    fn roles(&self, at: u64) -> Vec<&str> {
-        self.nodes().map(|node| text(&self.view(node, at)["role"])).collect()
-    }
-
-    /// Whether a node stores this value. The durability is `memory`, `disk`, or `final` for a committed
-    /// value.
-    fn has_value(&self, node: usize, at: u64, value: &str, durability: &str) -> bool {
-        list(&self.view(node, at)["cells"]).any(|cell| cell["text"] == value && cell["safety"] == durability)
-    }
-
-    fn lacks_value(&self, node: usize, at: u64, value: &str) -> bool {
-        list(&self.view(node, at)["cells"]).all(|cell| text(&cell["text"]) != value)
-    }
-
-    /// The label of each node that becomes leader after this time, such as `term 2`.
-    fn leaders(&self, since: u64) -> Vec<&str> {
-        let mut labels = Vec::new();
-        for node in self.nodes() {
-            for pair in self.views(node).windows(2) {
-                let before = &pair[0][1];
-                let after = &pair[1][1];
-                let changed_at = number(&pair[1][0]);
-                if before["role"] != "leader" && after["role"] == "leader" && changed_at > since {
-                    labels.push(text(&after["caption"]));
-                }
-            }
-        }
-
-        labels
-    }
-
-    /// The strongest consistency model that holds at the end.
-    fn verdict(&self) -> &str {
-        text(&list(&self.0["rulings"]).next_back().expect("a response")[1]["holds"])
-    }
 }
 
 #[test]
@@ -347,17 +261,15 @@ fn a_reply_is_held_back_until_its_question_arrives() {
 #[test]
 fn a_pause_passes_a_low_threshold_and_a_crash_passes_all() {
     for [detector] in play("phi") {
-        let curve = |peer_index: usize| {
-            let points = list(&detector.0["figure"]["curves"][peer_index][1]);
+        let curve = |peer: &str| {
+            let points = list(&detector.0["figure"]["plots"][0][1]["curves"][peer]);
             points.map(|point| (number(&point[0]), point[1].as_f64().expect("a number")))
         };
         let since = detector.time_of("n2 freezes");
-        let peak = |peer_index| {
-            curve(peer_index).filter(|(at, _)| *at > since).map(|(_, phi)| phi).fold(0.0, f64::max)
-        };
+        let peak = |peer| curve(peer).filter(|(at, _)| *at > since).map(|(_, phi)| phi).fold(0.0, f64::max);
 
-        let paused = 0; // the curve of n2
-        let crashed = 1; // the curve of n3
+        let paused = "2";
+        let crashed = "3";
         assert!((3.0..8.0).contains(&peak(paused)));
         assert!(peak(crashed) >= 8.0, "{} and {}", peak(paused), peak(crashed));
         assert!(curve(paused).next_back().is_some_and(|(_, phi)| phi < 1.0));

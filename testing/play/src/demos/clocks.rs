@@ -46,8 +46,12 @@ impl Demo for ClocksDemo {
     }
 
     fn on_event(&mut self, event: Event, context: &mut Context<'_, Broadcast>) {
-        let Event::Delivered { entries, .. } = event else { return };
         let id = context.node;
+        if let Event::Refused { refusal, .. } = &event {
+            context.add_caption(Importance::Failure, format_args!("{id} rejects the post: {refusal}."));
+        }
+
+        let Event::Delivered { entries, .. } = event else { return };
         for entry in entries {
             let post = post_name(&entry);
             let clock = clock_of(&entry);

@@ -1,6 +1,9 @@
 //! Two-phase commit (2PC). Anna's bank is n2, Ben's is n3, and any node can coordinate a transfer.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 use quorate_machine::NodeId;
 use quorate_txn::commit::{Body, Command, Commit, Config, Event, Message, Outcome, Txn, Vote};
@@ -14,7 +17,7 @@ const ANNAS_BANK: NodeId = NodeId(2);
 const BENS_BANK: NodeId = NodeId(3);
 /// The change of each bank's balance.
 pub(super) const PAYMENT: [(NodeId, i64); 2] = [(ANNAS_BANK, -30), (BENS_BANK, 30)];
-const INITIAL_BALANCE: i64 = 100;
+pub(super) const INITIAL_BALANCE: i64 = 100;
 /// The banks are n2 and n3, so a smaller cluster lacks one of them.
 pub(super) const NODES_MIN: usize = 3;
 
@@ -23,9 +26,65 @@ pub(super) const NODES_MIN: usize = 3;
 pub(crate) struct TwoPhaseDemo {
     /// For each bank, the sum of its committed amounts.
     balance_changes: BTreeMap<NodeId, i64>,
-    /// The amounts of prepared transactions.
-    prepared: BTreeMap<(NodeId, Txn), i64>,
-    coordinator: Option<NodeId>,
+    /// For each bank, the prepared transaction that has locked its account.
+    locks: BTreeMap<NodeId, Prepared>,
+    coordinators: BTreeSet<NodeId>,
+}
+
+struct Prepared {
+    txn: Txn,
+    amount: i64,
+}
+
+impl TwoPhaseDemo {
+    /// Locks the account and votes yes, unless it is already locked or would be overdrawn.
+    fn prepare(&mut self, txn: Txn, context: &mut Context<'_, Commit>) {
+        let id = context.node;
+        let amount = PAYMENT.iter().find(|(node, _)| *node == id).map_or(0, |(_, amount)| *amount);
+        let balance = INITIAL_BALANCE + self.balance_changes.get(&id).copied().unwrap_or(0);
+        let is_locked = self.locks.contains_key(&id);
+
+        let (vote, reaction) = if is_locked {
+            (Vote::No, "votes no: another transfer has locked the account")
+        } else if balance + amount < 0 {
+            (Vote::No, "votes no: the balance is too low")
+        } else {
+            self.locks.insert(id, Prepared { txn, amount });
+            (Vote::Yes, "prepares: it locks the account and votes yes")
+        };
+
+        context.submit(Command::Vote { txn, vote });
+        context.add_caption(Importance::Major, format_args!("Participant {id} {reaction}."));
+    }
+
+    /// Applies the outcome, unless the bank has already done so or has never prepared the transaction.
+    fn finish(&mut self, txn: Txn, outcome: Outcome, context: &mut Context<'_, Commit>) {
+        let id = context.node;
+        let Some(amount) = self.unlock(id, txn) else { return };
+        if outcome == Outcome::Commit {
+            *self.balance_changes.entry(id).or_default() += amount;
+        }
+
+        let text = format!("{id} learns the decision, {}, and unlocks the account.", outcome_name(outcome));
+        context.add_caption(Importance::Major, text);
+    }
+
+    /// Unlocks an account whose vote of yes was never stored, since no outcome will come for it.
+    fn roll_back(&mut self, txn: Txn, context: &mut Context<'_, Commit>) {
+        let id = context.node;
+        if self.unlock(id, txn).is_some() {
+            let text = format!("{id} has not stored its vote, so it rolls back and unlocks the account.");
+            context.add_caption(Importance::Major, text);
+        }
+    }
+
+    /// If this transaction has locked the account, unlocks it and returns the prepared amount.
+    fn unlock(&mut self, bank: NodeId, txn: Txn) -> Option<i64> {
+        if self.locks.get(&bank)?.txn != txn {
+            return None;
+        }
+        self.locks.remove(&bank).map(|prepared| prepared.amount)
+    }
 }
 
 impl Demo for TwoPhaseDemo {
@@ -47,11 +106,15 @@ impl Demo for TwoPhaseDemo {
         })
     }
 
+    fn new_cluster(_: NodeId) -> Option<Command> {
+        Some(Command::CreateWal)
+    }
+
     fn on_request(&mut self, _: &str, context: &mut Context<'_, Commit>) {
         let id = context.node;
         let text = format!("A client asks {id} to transfer 30 from Anna at n2 to Ben at n3.");
         context.add_caption(Importance::Major, text);
-        self.coordinator = Some(id);
+        self.coordinators.insert(id);
         let shares = PAYMENT.map(|(node, amount)| (node, amount.to_string().into()));
         context.submit(Command::Begin { shares: shares.into() });
     }
@@ -59,49 +122,43 @@ impl Demo for TwoPhaseDemo {
     fn on_event(&mut self, event: Event, context: &mut Context<'_, Commit>) {
         let id = context.node;
         match event {
-            Event::Prepare { txn, .. } => {
-                let amount = PAYMENT.iter().find(|(node, _)| *node == id).map_or(0, |(_, amount)| *amount);
-                self.prepared.insert((id, txn), amount);
-                context.submit(Command::Vote { txn, vote: Vote::Yes });
-                let text = format!("Participant {id} prepares: it locks the account and votes yes.");
-                context.add_caption(Importance::Major, text);
-            }
-            Event::Finish { txn, outcome } => {
-                let amount = self.prepared.remove(&(id, txn)).unwrap_or(0);
-                if outcome == Outcome::Commit {
-                    *self.balance_changes.entry(id).or_default() += amount;
+            Event::Recovered { promised } => {
+                let Some(&Prepared { txn, .. }) = self.locks.get(&id) else { return };
+                if !promised.iter().any(|(kept, _)| *kept == txn) {
+                    self.roll_back(txn, context);
                 }
+            }
+            Event::Prepare { txn, .. } => self.prepare(txn, context),
+            Event::Finish { txn, outcome } => {
+                self.finish(txn, outcome, context);
                 context.submit(Command::Done { txn });
-                let text =
-                    format!("{id} learns the decision, {}, and unlocks the account.", outcome_name(outcome));
-                context.add_caption(Importance::Major, text);
             }
             Event::Decided { outcome: Outcome::Commit, .. } => {
                 let text = format!("All participants voted yes, so coordinator {id} decides to commit.");
                 context.add_caption(Importance::Success, text);
             }
             Event::Decided { .. } => {
-                let text = format!("Not all votes arrived in time, so coordinator {id} decides to abort.");
+                let text = format!(
+                    "Coordinator {id} has not got a yes from every participant, so it decides to abort."
+                );
                 context.add_caption(Importance::Failure, text);
             }
-            Event::Refused { refusal, .. } => {
+            Event::Refused { command: Command::Vote { txn, .. }, .. } => self.roll_back(txn, context),
+            Event::Refused { command: Command::Begin { .. }, refusal, .. } => {
                 context
                     .add_caption(Importance::Failure, format_args!("{id} rejects the request: {refusal}."));
             }
-            // No disk is lost here, so the node is new.
-            Event::EmptyWal => {
-                context.submit(Command::CreateWal);
-            }
-            Event::Recovered { .. } | Event::WalRejected { .. } | Event::Noted { .. } => {}
+            // No disk is lost here, so no WAL is empty or replaced.
+            Event::EmptyWal | Event::WalRejected { .. } | Event::Refused { .. } | Event::Noted { .. } => {}
         }
     }
 
     fn view(&self, id: NodeId, _: &Commit) -> NodeView {
-        let locked = self.prepared.iter().filter(|((node, _), _)| *node == id).map(|(_, amount)| *amount);
-        let cells: Vec<_> =
-            locked.map(|amount| Cell { text: format!("{amount:+}"), durability: Durability::Disk }).collect();
-        let role = if cells.is_empty() { "peer" } else { "locked" };
-        let title = if self.coordinator == Some(id) { "coordinator" } else { "" };
+        let lock = self.locks.get(&id);
+        let cells =
+            lock.map(|lock| Cell { text: format!("{:+}", lock.amount), durability: Durability::Disk });
+        let role = if lock.is_some() { "locked" } else { "peer" };
+        let title = if self.coordinators.contains(&id) { "coordinator" } else { "" };
         NodeView::new(
             role,
             account(id, self.balance_changes.get(&id)).unwrap_or_else(|| title.to_owned()),

@@ -60,14 +60,20 @@ impl GossipDemo {
     fn report_death(&mut self, dead: NodeId, declarer: NodeId, context: &mut Context<'_, Gossip>) {
         let informed = self.declared_dead_by.entry(dead).or_default();
         let is_new = informed.insert(context.node);
-        let others = context.world.running_count() - usize::from(context.world.is_up(dead));
+        if !is_new {
+            return;
+        }
+
+        let world = &*context.world;
+        let mut others = world.ids.iter().filter(|id| **id != dead && world.lab.node(**id).is_some());
+        let are_all_informed = others.all(|id| informed.contains(id));
 
         let mut context = context.world.context(dead);
         if informed.len() == 1 {
             let text =
                 format!("{declarer} declares {dead} dead: it was suspected and did not refute that in time.");
             context.add_caption(Importance::Major, text);
-        } else if is_new && informed.len() == others {
+        } else if are_all_informed {
             context.add_caption(Importance::Major, format_args!("All other nodes now consider {dead} dead."));
         }
     }
@@ -142,6 +148,9 @@ impl Demo for GossipDemo {
 
     fn on_crash(&mut self, context: &mut Context<'_, Gossip>) {
         self.suspecting.remove(&context.node);
+        for informed in self.declared_dead_by.values_mut() {
+            informed.remove(&context.node);
+        }
     }
 
     fn figure(self, _: &[NodeId], _: Time) -> Option<Figure> {

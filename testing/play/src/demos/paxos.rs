@@ -17,6 +17,8 @@ use crate::{
 #[derive(Default)]
 pub(crate) struct PaxosDemo {
     clients: Clients,
+    /// The last entry whose commit has a caption. A node delivers its entries again after a restart.
+    announced: Index,
 }
 
 impl Demo for PaxosDemo {
@@ -36,8 +38,8 @@ impl Demo for PaxosDemo {
         })
     }
 
-    fn new_cluster() -> Option<Command> {
-        Some(Command::NewCluster)
+    fn new_cluster(id: NodeId) -> Option<Command> {
+        (id == NodeId(1)).then_some(Command::NewCluster)
     }
 
     fn fix_election_timeout(log: &mut Log, now: Time, timeout: Duration) {
@@ -138,7 +140,7 @@ impl Demo for PaxosDemo {
         Label::new(kind, text)
     }
 
-    fn describe_step(&self, id: NodeId, before: &Log, after: &Log) -> Vec<(Importance, String)> {
+    fn describe_step(&mut self, id: NodeId, before: &Log, after: &Log) -> Vec<(Importance, String)> {
         let old = before.status();
         let new = after.status();
         let mut captions = Vec::new();
@@ -159,12 +161,13 @@ impl Demo for PaxosDemo {
             captions.push((Importance::Major, text));
         }
 
-        if new.delivered > old.delivered && new.role == Role::Leader {
+        if new.delivered > self.announced && new.role == Role::Leader {
             let chosen =
-                after.entries().filter(|(index, _)| old.delivered < *index && *index <= new.delivered);
+                after.entries().filter(|(index, _)| self.announced < *index && *index <= new.delivered);
             for value in chosen.filter_map(|(_, entry)| value(entry)) {
                 captions.push((Importance::Major, format!("A majority has accepted {value}: it is chosen.")));
             }
+            self.announced = new.delivered;
         }
         captions
     }

@@ -12,15 +12,13 @@ use quorate_phi_detector::{
 
 use crate::{
     demo::{Context, Demo},
-    figure::Figure,
+    figure::{Figure, PhiPlot},
     recording::{Importance, Label, MessageKind, NodeView, micros},
 };
 
 const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(100);
 /// The reported thresholds.
 const THRESHOLDS: [f64; 3] = [1.0, 3.0, 8.0];
-/// The node whose φ is plotted.
-const OBSERVER: NodeId = NodeId(1);
 /// The most peers that are plotted.
 const CURVES_MAX: usize = 4;
 const SAMPLE_EVERY: Duration = Duration::from_millis(4);
@@ -34,24 +32,58 @@ const MIN_DEVIATION: Duration = Duration::from_millis(15);
 
 #[derive(Default)]
 pub(crate) struct PhiDemo {
-    /// The observer after its latest step, and the time of the next sample. `None` while it is down.
-    observer: Option<(Monitor<Normal>, Time)>,
-    /// For each peer, the samples of time and φ.
-    curves: BTreeMap<u64, Vec<(u64, f64)>>,
+    /// `None` while no node runs.
+    observer: Option<Observer>,
+    plots: Vec<(u64, PhiPlot)>,
+    next_sample: Time,
+}
+
+/// The node whose φ is plotted.
+struct Observer {
+    id: NodeId,
+    /// Its state after its latest step.
+    monitor: Monitor<Normal>,
 }
 
 impl PhiDemo {
+    fn is_observer(&self, id: NodeId) -> bool {
+        self.observer.as_ref().is_some_and(|observer| observer.id == id)
+    }
+
     /// Extends the curves up to this time.
     fn sample(&mut self, until: Time) {
-        let Some((monitor, at)) = &mut self.observer else { return };
-        while *at < until {
+        let Some(Observer { monitor, .. }) = &self.observer else { return };
+        let Some((_, plot)) = self.plots.last_mut() else { return };
+
+        while self.next_sample < until {
+            let at = self.next_sample;
             for peer in monitor.peers().map(|status| status.peer).take(CURVES_MAX) {
-                let phi = monitor.phi(peer, *at).unwrap_or_default().min(PHI_MAX);
+                let phi = monitor.phi(peer, at).unwrap_or_default().min(PHI_MAX);
                 // Two decimals are enough for the plot.
                 let rounded = (phi * 100.0).round() / 100.0;
-                self.curves.entry(peer.0).or_default().push((micros(*at), rounded));
+                plot.curves.entry(peer.0).or_default().push((micros(at), rounded));
             }
-            *at += SAMPLE_EVERY;
+            self.next_sample += SAMPLE_EVERY;
+        }
+    }
+
+    /// Makes the first running node the observer, and begins its plot.
+    fn choose_observer(&mut self, context: &Context<'_, Monitor<Normal>>) {
+        self.observer = None;
+        let world = &*context.world;
+        let Some(id) = world.ids.iter().copied().find(|id| world.is_up(*id)) else { return };
+        let Some(monitor) = world.lab.node(id).cloned() else { return };
+
+        self.observer = Some(Observer { id, monitor });
+        self.next_sample = context.now();
+        self.plots.push((micros(context.now()), PhiPlot { observer: id.0, curves: BTreeMap::new() }));
+    }
+
+    /// If the node that has stopped is the observer, another one takes over.
+    fn on_stop(&mut self, context: &Context<'_, Monitor<Normal>>) {
+        if self.is_observer(context.node) {
+            self.sample(context.now());
+            self.choose_observer(context);
         }
     }
 }
@@ -67,20 +99,25 @@ impl Demo for PhiDemo {
         let window = Window::new(WINDOW_INTERVALS, LONGEST_INTERVAL).ok()?;
         let model = Normal::new(window, MIN_DEVIATION, HEARTBEAT_INTERVAL).ok()?;
         let levels = THRESHOLDS.map(Threshold::new).into_iter().collect::<Result<Vec<_>, _>>().ok()?;
-        Some(Config { beat: Some(HEARTBEAT_INTERVAL), stall: None, ..Config::new(id, model, levels) })
+        Some(Config {
+            beat: Some(HEARTBEAT_INTERVAL),
+            stall: Some(2 * HEARTBEAT_INTERVAL),
+            ..Config::new(id, model, levels)
+        })
     }
 
     fn on_start(&mut self, context: &mut Context<'_, Self::Machine>) {
         for peer in context.others() {
             context.submit(Command::Watch { peer, duty: Duty::Both });
         }
+        self.after_step(context);
     }
 
     fn on_request(&mut self, _: &str, _: &mut Context<'_, Self::Machine>) {}
 
     fn on_event(&mut self, event: Event, context: &mut Context<'_, Self::Machine>) {
         let id = context.node;
-        let importance = if id == OBSERVER { Importance::Major } else { Importance::Minor };
+        let importance = if self.is_observer(id) { Importance::Major } else { Importance::Minor };
 
         match event {
             Event::Reached { peer, level, silence } => {
@@ -96,26 +133,38 @@ impl Demo for PhiDemo {
                     format!("{id} gets a heartbeat from {peer} after {silence} ms. φ falls back to 0.");
                 context.add_caption(importance, text);
             }
+            Event::Restarted { peer, .. } => {
+                let text =
+                    format!("{id} gets a heartbeat from the restarted {peer}. Its φ starts again at 0.");
+                context.add_caption(importance, text);
+            }
             _ => {}
         }
     }
 
     fn after_step(&mut self, context: &mut Context<'_, Self::Machine>) {
-        if context.node == OBSERVER {
+        if self.observer.is_none() {
+            self.choose_observer(context);
+        }
+
+        let id = context.node;
+        if self.is_observer(id) {
             self.sample(context.now());
-            let next = self.observer.as_ref().map_or(context.now(), |(_, next)| *next);
-            self.observer = context.machine().map(|monitor| (monitor.clone(), next));
+            self.observer = context.machine().map(|monitor| Observer { id, monitor: monitor.clone() });
         }
     }
 
     fn on_crash(&mut self, context: &mut Context<'_, Self::Machine>) {
-        self.after_step(context);
+        self.on_stop(context);
+    }
+
+    fn on_freeze(&mut self, context: &mut Context<'_, Self::Machine>) {
+        self.on_stop(context);
     }
 
     fn figure(mut self, _: &[NodeId], end: Time) -> Option<Figure> {
         self.sample(end);
-        let curves = self.curves.into_iter().collect();
-        Some(Figure::Phi { observer: OBSERVER.0, thresholds: &THRESHOLDS, top: PHI_MAX, curves })
+        Some(Figure::Phi { thresholds: &THRESHOLDS, top: PHI_MAX, plots: self.plots })
     }
 
     fn view(&self, _: NodeId, monitor: &Self::Machine) -> NodeView {

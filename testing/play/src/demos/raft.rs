@@ -19,6 +19,8 @@ const PRE_VOTE_REJECTED: &str = "Pre-vote rejected.";
 #[derive(Default)]
 pub(crate) struct RaftDemo {
     clients: Clients,
+    /// The last entry whose commit has a caption. A node delivers its entries again after a restart.
+    announced: Index,
     /// The number of recorded messages that `after_step` has seen.
     seen_messages: usize,
 }
@@ -43,8 +45,8 @@ impl Demo for RaftDemo {
         Some(config.into())
     }
 
-    fn new_cluster() -> Option<Command> {
-        Some(Command::NewCluster)
+    fn new_cluster(id: NodeId) -> Option<Command> {
+        (id == NodeId(1)).then_some(Command::NewCluster)
     }
 
     fn fix_election_timeout(raft: &mut RaftNode, now: Time, timeout: Duration) {
@@ -192,7 +194,12 @@ impl Demo for RaftDemo {
         Label::new(kind, text)
     }
 
-    fn describe_step(&self, id: NodeId, before: &RaftNode, after: &RaftNode) -> Vec<(Importance, String)> {
+    fn describe_step(
+        &mut self,
+        id: NodeId,
+        before: &RaftNode,
+        after: &RaftNode,
+    ) -> Vec<(Importance, String)> {
         let old = before.status();
         let new = after.status();
         let new_leader = new.leader.filter(|leader| old.leader != Some(*leader) && *leader != id);
@@ -220,13 +227,14 @@ impl Demo for RaftDemo {
             }
         }
 
-        if new.delivered > old.delivered && new.role == Role::Leader {
+        if new.delivered > self.announced && new.role == Role::Leader {
             let committed =
-                after.entries().filter(|(index, _)| old.delivered < *index && *index <= new.delivered);
+                after.entries().filter(|(index, _)| self.announced < *index && *index <= new.delivered);
             for value in values(committed) {
                 captions
                     .push((Importance::Major, format!("A majority has {value} on disk: it is committed.")));
             }
+            self.announced = new.delivered;
         }
         captions
     }

@@ -19,6 +19,8 @@ use crate::{
 
 /// A node that does not respond within this time is removed from the ring.
 const REQUEST_TIMEOUT: Duration = Duration::from_millis(100);
+/// The interval between heartbeats is this time for each node, so that a large cluster does not fill the recording.
+const HEARTBEAT_INTERVAL_PER_NODE: Duration = Duration::from_millis(40);
 const KEYS: [char; 8] = ['A', 'B', 'C', 'D', 'E', 'F', 'G', 'H'];
 /// Virtual nodes per cache: few enough to draw. A real ring has [`Ring::VIRTUAL_NODES`].
 const TOKENS: NonZeroU32 = NonZeroU32::new(4).unwrap();
@@ -52,8 +54,10 @@ pub(crate) struct Cache {
     cached: BTreeSet<char>,
     /// The requests that wait for a response, by key.
     forwarded: BTreeMap<char, ForwardedRequest>,
-    /// Whether the node has sent `Hello` to the others since it started.
-    has_announced: bool,
+    heartbeat_interval: Duration,
+    next_heartbeat: Time,
+    /// For each other node on the ring, the time at which it is removed unless a message arrives from it.
+    expiries: BTreeMap<NodeId, Time>,
 }
 
 #[derive(Clone, Copy, Hash)]
@@ -64,7 +68,7 @@ struct ForwardedRequest {
 
 #[derive(Clone, Copy)]
 pub(crate) enum Message {
-    Hello,
+    Heartbeat,
     Get(char),
     Value { key: char, is_hit: bool },
 }
@@ -108,14 +112,20 @@ impl Cache {
         }
     }
 
-    fn receive(&mut self, from: NodeId, message: Message, out: &mut OutboxOf<Self>) {
+    /// Keeps a node on the ring until its next heartbeat is overdue by half an interval.
+    fn renew(&mut self, now: Time, node: NodeId) {
+        self.expiries.insert(node, now + self.heartbeat_interval * 3 / 2);
+    }
+
+    fn receive(&mut self, now: Time, from: NodeId, message: Message, out: &mut OutboxOf<Self>) {
         // Any message shows that its sender is alive.
+        self.renew(now, from);
         if let Some(moved) = self.change_ring(|ring| ring.add_node(from.to_string()).is_ok()) {
             out.emit(Event::NodeAdded(from, moved));
         }
 
         match message {
-            Message::Hello => {}
+            Message::Heartbeat => {}
             Message::Get(key) => {
                 let is_hit = !self.cached.insert(key);
                 out.send(from, Message::Value { key, is_hit });
@@ -127,10 +137,27 @@ impl Cache {
         }
     }
 
-    fn announce(&mut self, out: &mut OutboxOf<Self>) {
-        self.has_announced = true;
-        for other in &self.others {
-            out.send(*other, Message::Hello);
+    fn wake(&mut self, now: Time, out: &mut OutboxOf<Self>) {
+        // Removed nodes get heartbeats too, so that both sides of a partition find each other again.
+        if self.next_heartbeat <= now {
+            self.next_heartbeat = now + self.heartbeat_interval;
+            for other in &self.others {
+                out.send(*other, Message::Heartbeat);
+            }
+        }
+
+        let expired = self.expiries.iter().find(|(_, expiry)| **expiry <= now);
+        if let Some((&node, _)) = expired {
+            self.remove(node, out);
+        } else {
+            self.retry_expired(now, out);
+        }
+    }
+
+    fn remove(&mut self, node: NodeId, out: &mut OutboxOf<Self>) {
+        self.expiries.remove(&node);
+        if let Some(moved) = self.change_ring(|ring| ring.remove_node(&node.to_string()).is_ok()) {
+            out.emit(Event::NodeRemoved(node, moved));
         }
     }
 
@@ -140,9 +167,7 @@ impl Cache {
         let Some((&key, &ForwardedRequest { owner, .. })) = expired else { return };
         self.forwarded.remove(&key);
 
-        if let Some(moved) = self.change_ring(|ring| ring.remove_node(&owner.to_string()).is_ok()) {
-            out.emit(Event::NodeRemoved(owner, moved));
-        }
+        self.remove(owner, out);
         self.get(now, key, out);
     }
 }
@@ -157,23 +182,19 @@ impl Machine for Cache {
     fn step(&mut self, now: Time, input: InputOf<Self>, out: &mut OutboxOf<Self>) {
         match input {
             Input::Submit { tag: Tag(_), command: key } => self.get(now, key, out),
-            Input::Receive { from, message } => self.receive(from, message, out),
-            Input::Wake if !self.has_announced => self.announce(out),
-            Input::Wake => self.retry_expired(now, out),
+            Input::Receive { from, message } => self.receive(now, from, message, out),
+            Input::Wake => self.wake(now, out),
             Input::Persisted(_) => {}
         }
     }
 
     fn deadline(&self) -> Option<Time> {
-        if self.has_announced {
-            self.forwarded.values().map(|request| request.deadline).min()
-        } else {
-            Some(Time::ZERO)
-        }
+        let requests = self.forwarded.values().map(|request| request.deadline);
+        requests.chain(self.expiries.values().copied()).chain([self.next_heartbeat]).min()
     }
 
     fn digest(&self, mut hasher: &mut dyn Hasher) {
-        (&self.cached, &self.forwarded, self.has_announced).hash(&mut hasher);
+        (&self.cached, &self.forwarded, &self.expiries).hash(&mut hasher);
     }
 }
 
@@ -188,17 +209,24 @@ impl Durable for Cache {
         Ok(())
     }
 
-    fn recover((id, nodes): Self::Config, (): (), _: Seed, _: Time) -> Result<Self, Infallible> {
+    fn recover((id, nodes): Self::Config, (): (), _: Seed, now: Time) -> Result<Self, Infallible> {
         let ring = build_ring(&nodes);
-        let others = nodes.into_iter().filter(|other| *other != id).collect();
-        Ok(Self {
+        let others: Vec<_> = nodes.iter().copied().filter(|other| *other != id).collect();
+        let mut cache = Self {
             id,
-            others,
+            others: others.clone(),
             ring,
             cached: BTreeSet::new(),
             forwarded: BTreeMap::new(),
-            has_announced: false,
-        })
+            heartbeat_interval: HEARTBEAT_INTERVAL_PER_NODE * u32::try_from(nodes.len()).unwrap_or(u32::MAX),
+            next_heartbeat: now,
+            expiries: BTreeMap::new(),
+        };
+
+        for other in others {
+            cache.renew(now, other);
+        }
+        Ok(cache)
     }
 
     fn checkpoint(&self, _: &mut dyn FnMut(())) {}
@@ -214,8 +242,7 @@ impl Demo for RingDemo {
     type Machine = Cache;
 
     const TITLE: &'static str = "Consistent hashing";
-    const GUARANTEE: &'static str =
-        "A key belongs to the next virtual node clockwise. When a cache fails, only its keys move.";
+    const GUARANTEE: &'static str = "A key belongs to the next virtual node clockwise. Crash a cache to remove it, and restart it to add it: only its keys move.";
     const REQUESTS: &'static [&'static str] = &["get"];
 
     fn config(id: NodeId, nodes: &[NodeId]) -> Option<(NodeId, Vec<NodeId>)> {
@@ -271,7 +298,7 @@ impl Demo for RingDemo {
 
     fn label(message: &Message) -> Label {
         match message {
-            Message::Hello => Label::new(MessageKind::Background, "The sender has started."),
+            Message::Heartbeat => Label::new(MessageKind::Background, "Heartbeat."),
             Message::Get(key) => Label::new(MessageKind::Request, format!("Request for {key}.")),
             Message::Value { key, .. } => Label::data(&[key.to_string()], format!("The value of {key}.")),
         }

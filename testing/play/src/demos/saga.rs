@@ -1,15 +1,18 @@
 //! The bank transfer of [`super::commit`] as a saga: each step commits immediately, and is compensated if a later one fails.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 use bytes::Bytes;
 use quorate_machine::NodeId;
 use quorate_txn::saga::{
-    Config, Key, Plan, Report, Step,
+    Config, Key, Plan, Report, SagaId, Step,
     executor::{Command, Event, Executor, Run},
 };
 
-use super::commit::{NODES_MIN, PAYMENT, account};
+use super::commit::{INITIAL_BALANCE, NODES_MIN, PAYMENT, account};
 use crate::{
     demo::{Context, Demo},
     recording::{Importance, Label, MessageKind, NodeView},
@@ -20,9 +23,13 @@ const ROUND_TRIP: Duration = Duration::from_millis(40);
 
 #[derive(Default)]
 pub(crate) struct SagaDemo {
-    /// The amount that each call has booked, by idempotency key, so that a retry books nothing.
-    booked: BTreeMap<Key, (NodeId, i64)>,
-    orchestrator: Option<NodeId>,
+    /// For each bank, the sum of its booked amounts.
+    balance_changes: BTreeMap<NodeId, i64>,
+    /// The banks' response to each call, by idempotency key, so that a retry books nothing.
+    responses: BTreeMap<Key, Report>,
+    /// The sagas whose end has a caption. An orchestrator can report it again after a restart.
+    ended: BTreeSet<SagaId>,
+    orchestrators: BTreeSet<NodeId>,
 }
 
 impl Demo for SagaDemo {
@@ -50,7 +57,7 @@ impl Demo for SagaDemo {
         let id = context.node;
         let text = format!("A client asks {id} to transfer 30 from Anna at n2 to Ben at n3.");
         context.add_caption(Importance::Major, text);
-        self.orchestrator = Some(id);
+        self.orchestrators.insert(id);
         context.submit(Command::Start { id: None, plan: "payment", input: Bytes::new() });
     }
 
@@ -58,19 +65,14 @@ impl Demo for SagaDemo {
         let id = context.node;
         match event {
             Event::Run(Run { key, attempt, .. }) => self.run(key, attempt, context),
-            Event::Ended { outcome: Ok(_), .. } => {
-                let text = format!("Orchestrator {id} completes the saga: all steps are done.");
-                context.add_caption(Importance::Success, text);
-            }
-            Event::Ended { .. } => {
-                let text = format!("{id} has compensated the steps: the transfer has failed.");
-                context.add_caption(Importance::Failure, text);
-            }
+            Event::Ended { saga, outcome, .. } => self.report_end(saga, outcome.is_ok(), context),
             Event::Stuck { .. } => {
-                let text = format!("{id} cannot compensate a step. An operator must intervene.");
+                let text =
+                    format!("{id} cannot compensate a step yet. It raises an alert, and keeps retrying.");
                 context.add_caption(Importance::Failure, text);
             }
-            Event::Rejected { error, .. } => {
+            // The late response to a call is rejected too, but no client sees that.
+            Event::Rejected { error, .. } if matches!(error.command, Command::Start { .. }) => {
                 context.add_caption(
                     Importance::Failure,
                     format_args!("{id} rejects the request: {}.", error.reason),
@@ -81,10 +83,9 @@ impl Demo for SagaDemo {
     }
 
     fn view(&self, id: NodeId, _: &Executor) -> NodeView {
-        let balance_change =
-            self.booked.values().filter(|(node, _)| *node == id).map(|(_, amount)| amount).sum();
-        let role = if self.orchestrator == Some(id) { "orchestrator" } else { "" };
-        NodeView::new("peer", account(id, Some(&balance_change)).unwrap_or_else(|| role.to_owned()), [])
+        let title = if self.orchestrators.contains(&id) { "orchestrator" } else { "" };
+        let caption = account(id, self.balance_changes.get(&id)).unwrap_or_else(|| title.to_owned());
+        NodeView::new("peer", caption, [])
     }
 
     /// A saga calls services, so its state machine sends no messages.
@@ -105,24 +106,61 @@ impl SagaDemo {
             ROUND_TRIP,
         );
         if !is_reachable {
-            let text = format!("{id} gets no response from {bank} and will retry.");
+            let text = format!("{id} cannot reach {bank}, so its call will time out.");
             context.add_caption(Importance::Minor, text);
             return;
         }
 
-        let was_booked = self.booked.contains_key(&Key { undo: false, ..key });
-        let reaction = if key.undo && !was_booked {
-            "never booked the step, so there is nothing to compensate"
-        } else if self.booked.insert(key, (bank, amount)).is_some() {
-            "recognizes the duplicate and only repeats its response"
-        } else if key.undo {
-            "compensates the step"
-        } else {
-            "commits immediately"
-        };
+        let (report, reaction) = self.book(key, bank, amount);
+        self.responses.insert(key, report.clone());
 
         let text = format!("{bank} is asked to book {amount:+} (attempt {attempt}). It {reaction}.");
         context.add_caption(Importance::Major, text);
-        context.submit_after(ROUND_TRIP, Command::Report { key, report: Report::Done(Bytes::new()) });
+        context.submit_after(ROUND_TRIP, Command::Report { key, report });
+    }
+
+    /// Handles a call at its bank. Returns the response, and what the bank has done.
+    fn book(&mut self, key: Key, bank: NodeId, amount: i64) -> (Report, &'static str) {
+        if let Some(response) = self.responses.get(&key) {
+            return (response.clone(), "recognizes the duplicate and only repeats its response");
+        }
+
+        let done = Report::Done(Bytes::new());
+        let balance_change = self.balance_changes.entry(bank).or_default();
+        if key.undo {
+            // If the compensation comes first, the bank must reject the step from now on.
+            let step = Key { undo: false, ..key };
+            let response = self.responses.entry(step).or_insert_with(|| Report::Failed("compensated".into()));
+            if *response != done {
+                return (done, "never booked the step, so there is nothing to compensate");
+            }
+
+            *balance_change += amount;
+            return (done, "compensates the step");
+        }
+
+        if INITIAL_BALANCE + *balance_change + amount < 0 {
+            return (Report::Failed("overdrawn".into()), "rejects that, because the balance is too low");
+        }
+
+        *balance_change += amount;
+        (done, "commits immediately")
+    }
+
+    fn report_end(&mut self, saga: SagaId, is_completed: bool, context: &mut Context<'_, Executor>) {
+        let id = context.node;
+        let is_new = self.ended.insert(saga);
+        if !is_new {
+            return;
+        }
+
+        if is_completed {
+            let text = format!("Orchestrator {id} completes the saga: all steps are done.");
+            context.add_caption(Importance::Success, text);
+        } else {
+            let text =
+                format!("Orchestrator {id} ends the saga: it has failed, and no step remains in effect.");
+            context.add_caption(Importance::Failure, text);
+        }
     }
 }

@@ -1,6 +1,6 @@
 //! The leaderless store of `replication`: the values of one key on each replica.
 
-use std::time::Duration;
+use std::{collections::BTreeMap, time::Duration};
 
 use bytes::Bytes;
 use quorate_machine::NodeId;
@@ -18,6 +18,8 @@ use crate::{
 #[derive(Default)]
 pub(crate) struct StoreDemo {
     clients: Clients,
+    /// The session token of each node's client.
+    tokens: BTreeMap<NodeId, Seen>,
 }
 
 impl Demo for StoreDemo {
@@ -35,17 +37,16 @@ impl Demo for StoreDemo {
     /// A client reads before it writes, so that its value replaces what it has seen.
     fn on_request(&mut self, request: &str, context: &mut Context<'_, Store>) {
         let key = Bytes::from_static(KEY.as_bytes());
-        self.clients.send(request, context, |_| Command::Get {
-            key,
-            copies: Copies::One,
-            seen: Seen::default(),
-        });
+        let seen = self.tokens.get(&context.node).cloned().unwrap_or_default();
+        self.clients.send(request, context, |_| Command::Get { key, copies: Copies::One, seen });
     }
 
     fn on_event(&mut self, event: Event, context: &mut Context<'_, Store>) {
         let id = context.node;
         match event {
             Event::Got { tag, values, seen } => {
+                self.tokens.insert(id, seen.clone());
+
                 // This read may be the first half of a write.
                 if let Some(ClientRequest::Write(value)) = self.clients.pending_request(tag) {
                     let key = Bytes::from_static(KEY.as_bytes());
@@ -60,7 +61,8 @@ impl Demo for StoreDemo {
                 let value = if values.is_empty() { String::new() } else { joined };
                 self.clients.complete_read(tag, value, context, text);
             }
-            Event::Stored { tag, .. } => {
+            Event::Stored { tag, seen } => {
+                self.tokens.insert(id, seen);
                 let text =
                     format!("{id} acknowledges the write immediately, and replicates it in the background.");
                 self.clients.complete_write(tag, context, text);
@@ -77,6 +79,8 @@ impl Demo for StoreDemo {
     }
 
     fn on_crash(&mut self, context: &mut Context<'_, Store>) {
+        // The client's session ends with its connection.
+        self.tokens.remove(&context.node);
         self.clients.crash(context);
     }
 
@@ -106,7 +110,7 @@ impl Demo for StoreDemo {
         Label::data(&values, format!("Replicates {}.", join_names(&values)))
     }
 
-    fn describe_step(&self, id: NodeId, before: &Store, after: &Store) -> Vec<(Importance, String)> {
+    fn describe_step(&mut self, id: NodeId, before: &Store, after: &Store) -> Vec<(Importance, String)> {
         let [old, new] = [before, after].map(|store| values(store.versions(KEY.as_bytes())));
         if old == new {
             return Vec::new();
@@ -123,7 +127,7 @@ impl Demo for StoreDemo {
                 Importance::Major,
                 format!("{id} replaces the siblings with {joined}, whose writer had seen them."),
             ),
-            _ => (Importance::Minor, format!("{id} has {joined} on disk.")),
+            _ => (Importance::Minor, format!("{id} now has {joined}.")),
         };
 
         vec![(importance, text)]

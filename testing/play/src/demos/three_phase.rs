@@ -18,6 +18,8 @@ use crate::{
 
 #[derive(Default)]
 pub(crate) struct ThreePhaseDemo {
+    /// A [`Site`] takes part in one transaction, which only one node may begin.
+    has_begun: bool,
     outcomes: BTreeMap<NodeId, Outcome>,
 }
 
@@ -36,6 +38,15 @@ impl Demo for ThreePhaseDemo {
     fn on_request(&mut self, _: &str, context: &mut Context<'_, Site>) {
         let id = context.node;
         context.add_caption(Importance::Major, format_args!("A client asks {id} to begin a transaction."));
+        if self.has_begun {
+            let text = format!(
+                "{id} rejects the request: a scene has only one transaction. Rewind to begin another."
+            );
+            context.add_caption(Importance::Failure, text);
+            return;
+        }
+
+        self.has_begun = true;
         context.submit(Command::Begin(Bytes::new()));
     }
 
@@ -81,7 +92,10 @@ impl ThreePhaseDemo {
     /// Records the outcome that a node has reached, and reports if another node has reached a different one.
     fn record_outcome(&mut self, outcome: Outcome, context: &mut Context<'_, Site>) {
         let id = context.node;
-        self.outcomes.insert(id, outcome);
+        let earlier = self.outcomes.insert(id, outcome);
+        if earlier.is_some() {
+            return; // a node reports its outcome again after a restart
+        }
 
         if self.outcomes.values().all(|other| *other == outcome) {
             let verb = if outcome == Outcome::Commit { "commits" } else { "aborts" };

@@ -51,9 +51,11 @@ function spread(angles, gap) {
   return moved;
 }
 
-/** The selected node's hash ring. The arcs that moved at its latest change are thick. */
+/** The hash ring of the selected node, or of a running one if that has stopped. The arcs of its latest change are thick. */
 function ring({ nodes, figure: { tokens, keys } }) {
-  const track = nodes[chosen - 1], { members = [] } = lookOf(track);
+  const isRunning = id => !['down', 'frozen'].includes(lookOf(nodes[id - 1]).role);
+  const viewer = [chosen, ...all()].find(isRunning) ?? chosen;
+  const track = nodes[viewer - 1], { members = [] } = lookOf(track);
   const earlier = track.looks.findLast(([at, look]) => at <= now * 1000 && `${look.members}` !== `${members}`);
   const before = earlier?.[1].members ?? members;
   const owner = (position, among) => {
@@ -85,8 +87,8 @@ function ring({ nodes, figure: { tokens, keys } }) {
   });
   const moved = keys.filter(([position]) => hasMoved(position)).length;
   const summary = earlier ? `${moved} of ${keys.length} keys moved` : 'clockwise ↻';
-  return canvas(400, 300, `The hash ring of n${chosen}`, ...arcs, ...names, ...boxes, ...dots,
-    text(200, 141, `n${chosen}'s ring`), text(200, 160, summary, 'faint'));
+  return canvas(400, 300, `The hash ring of n${viewer}`, ...arcs, ...names, ...boxes, ...dots,
+    text(200, 141, `n${viewer}'s ring`), text(200, 160, summary, 'faint'));
 }
 
 /** A space-time diagram of the latest events, spaced by their order. */
@@ -132,8 +134,10 @@ function plot(name, span, top, curves, thresholds = []) {
     text(34, height - 10, `${Math.floor(from)} ms`, 'faint start'), text(width - 10, height - 10, `${Math.floor(from + span)} ms`, 'faint end'));
 }
 
-function phi({ figure: { observer, thresholds, top, curves } }) {
-  const named = curves.map(([peer, points]) => [curves.length > 2 ? `n${peer}` : `n${observer}'s φ for n${peer}`, colour(peer - 1), points]);
+function phi({ figure: { thresholds, top, plots } }) {
+  const [, { observer, curves }] = current(plots), peers = Object.entries(curves);
+  const name = (peer, nth) => peers.length > 2 && nth ? `n${peer}` : `n${observer}'s φ for n${peer}`;
+  const named = peers.map(([peer, points], nth) => [name(peer, nth), colour(nth + 1), points]);
   return plot(`φ at n${observer} over time`, 800, top, named, thresholds);
 }
 

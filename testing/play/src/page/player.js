@@ -1,6 +1,8 @@
 // Playback, lessons and the controls.
 
 const STILL = matchMedia('(prefers-reduced-motion: reduce)');
+/** How far "Next event" looks beyond the current time. */
+const LOOKAHEAD = 10000;
 let stages = [], playing = true;
 /** The current lesson, which is undefined once the user has acted, and the position of the latest one. */
 let lesson, latest = 0;
@@ -19,23 +21,29 @@ const kindOf = ({ text }) => text.replace(/\b(n?\d+|[A-Z])\b/g, '');
 /** Counts requests, so that the response to an outdated one is ignored. */
 let requests = 0, isLoading = false;
 
+/** Returns whether the new recordings are shown. */
 async function load(until) {
   const request = ++requests;
   isLoading = true;
   until = Math.min(Math.ceil(until), LENGTH);
   try {
     const loaded = await film(format(`until=${until}`));
-    if (request !== requests) return;
-    [films, end] = [loaded, until];
+    if (request !== requests) return false;
+    films = loaded;
+    end = Math.min(until, limit());
+    now = Math.min(now, end);
     if (!stages.length) build();
     index();
     show();
+    return true;
   } catch (error) {
-    if (request !== requests) return;
+    if (request !== requests) return false;
     if (stages.length) fail(error.message);
     else reject(error.message);
+    return false;
+  } finally {
+    if (request === requests) isLoading = false;
   }
-  isLoading = false;
 }
 
 /** Opens the lesson or scene of a URL fragment. */
@@ -59,9 +67,17 @@ async function openScene(fragment) {
   }
   if (request !== requests) return;
   scene = parse(text);
-  now = scene.at;
+  if (!lesson) latest = history.state?.latest ?? lessonAbout(scene);
+  now = history.state?.leftAt ?? scene.at;
   chosen = Number(scene.actions.find(([, name]) => name === 'get')?.[2] ?? 1); // each cache has its own ring
   await load(Math.max(now, ...scene.actions.map(([at]) => at)) + 2000);
+}
+
+/** The position of the first lesson with the same protocols, or else with the first of them. */
+function lessonAbout({ show }) {
+  const shown = LESSONS.map(lesson => parse(lesson.scene).show);
+  if (shown.includes(show)) return shown.indexOf(show);
+  return shown.findIndex(protocols => protocols.split(',').includes(show.split(',')[0]));
 }
 
 function fail(reason) {
@@ -111,7 +127,8 @@ function index() {
   $('when').max = end;
   const mark = (at, className) => write('i', { className, style: `left: ${100 * at / end}%` });
   $('ticks').replaceChildren(...events.map(({ at }) => mark(at / 1000, '')),
-    ...scene.actions.map(([at]) => mark(at, 'action')), ...stops.map(({ event }) => mark(event.at / 1000, 'key')));
+    ...scene.actions.filter(([at]) => at <= end).map(([at]) => mark(at, 'action')),
+    ...stops.map(({ event }) => mark(event.at / 1000, 'key')));
 }
 
 // ---- Showing the current time.
@@ -152,11 +169,14 @@ function showTab(shown) {
 
 /** The links of the selected node, as an alternative to clicking a line. */
 function showLinkMenu(cut) {
-  const option = id => [pair(id, chosen), `${cut.has(pair(id, chosen)) ? 'Restore' : 'Cut'} ${chosen}–${id}`];
-  const options = [['', 'Link…'], ...all().filter(id => id !== chosen).map(option)];
-  if ($('link').dataset.text === options.join()) return;
-  $('link').dataset.text = options.join();
-  $('link').replaceChildren(...options.map(([value, name]) => write('option', { value }, name)));
+  const options = [['', 'Link…'], ...all().filter(id => id !== chosen).map(id => [pair(id, chosen), `${chosen}–${id}`])];
+  if ($('link').dataset.text !== options.join()) {
+    $('link').dataset.text = options.join();
+    $('link').replaceChildren(...options.map(([value, name]) => write('option', { value }, name)));
+  }
+
+  $('cut').disabled = !$('link').value;
+  $('cut').firstChild.data = cut.has($('link').value) ? 'Restore' : 'Cut';
 }
 
 /** What a screen reader says next, and the real time at which it has finished the previous text. */
@@ -200,8 +220,14 @@ function advance(span) {
   now = to;
   if (reached) wait(reached);
   else if (due.length || !STILL.matches) show(); // with reduced motion, one picture per event
-  if (now > end - 1000 && end < LENGTH && !isLoading) load(end + 3000);
-  if (now >= LENGTH) { pause(); setNote('A scene lasts at most a minute. Rewind, or start another one.', 'key'); }
+  if (now > end - 1000 && end < limit() && !isLoading) load(end + 3000);
+  if (now >= limit() && !isLoading) stopAtLimit();
+}
+
+function stopAtLimit() {
+  pause();
+  const reason = limit() < LENGTH ? 'The recording has reached its limit of messages' : 'A scene lasts at most a minute';
+  setNote(`${reason}. Rewind, or start another scene.`, 'key');
 }
 
 /** The user's own actions need no pause. */
@@ -240,27 +266,51 @@ function jump(to) {
   else show();
 }
 
-function skip(forward) {
-  const times = [...events, ...stops.map(({ event }) => event)].map(({ at }) => after(at)).sort((a, b) => a - b);
-  jump(forward ? times.find(at => at > now) ?? end : times.findLast(at => at < now) ?? 0);
+const eventTimes = () => [...events, ...stops.map(({ event }) => event)].map(({ at }) => after(at)).sort((a, b) => a - b);
+const nextEventTime = () => eventTimes().find(at => now < at && at <= end);
+
+function previousEvent() {
+  jump(eventTimes().findLast(at => at < now) ?? 0);
+}
+
+/** Whether "Next event" waits for a longer recording. A key that is held down must not request more of them. */
+let isLookingAhead = false;
+
+async function nextEvent() {
+  if (isLookingAhead || !films.length) return;
+  pause();
+  if (nextEventTime() === undefined) {
+    isLookingAhead = true;
+    const isLoaded = await load(now + LOOKAHEAD);
+    isLookingAhead = false;
+    if (!isLoaded) return;
+  }
+
+  const [from, next] = [now, nextEventTime()];
+  jump(next ?? end);
+  if (now >= limit()) stopAtLimit();
+  else if (next === undefined) setNote(`Nothing has happened for ${Math.round(now - from)} ms.`, 'key');
+  else if (!lesson) setNote('');
 }
 
 // ---- The user's actions.
 
 /** Adds an action at the current time, and removes the later ones. Later timeouts stay, because they may end a tie. */
 function act(name, value) {
+  if (now >= limit()) { stopAtLimit(); return; }
   const at = Math.ceil(now), kept = scene.actions.filter(([time, name]) => time <= at || name === 'timeouts');
   if (kept.length >= ACTIONS_MAX) { fail(`a scene has at most ${ACTIONS_MAX} actions. Rewind, or start another one`); return; }
   scene.actions = [...kept, [at, name, String(value)]];
   branch();
 }
 
-/** Continues as the user's own scene, which gets an entry in the browser's history. */
-function branch() {
+/** Continues from this time as the user's own scene, which gets an entry in the browser's history. */
+function branch(from = now) {
+  history.replaceState({ latest, leftAt: now }, ''); // where the browser's Back button returns to
   [lesson, stops] = [undefined, []];
-  end = now; // the rest of the recording is outdated
+  now = end = from; // the rest of the recording is outdated
   explain();
-  history.pushState(null, '', `#${format(`at=${Math.floor(now)}`)}`);
+  history.pushState({ latest }, '', `#${format(`at=${Math.floor(now)}`)}`);
   pause(false);
   load(now + 2000);
 }
@@ -292,22 +342,24 @@ function save() {
   write('a', { href: file, download: 'scene.plan' }).click();
   URL.revokeObjectURL(file);
   pause();
-  setNote(`Replay it with: quorate sim ${machine} --plan scene.plan --html run.html`, 'key');
+  const command = `quorate sim ${machine} --plan scene.plan --html run.html`;
+  setNote(`A replay has the same requests and faults, but other nodes may lead. Run: ${command}`, 'key');
 }
 
 const DO = {
   crash: () => act($('power').firstChild.data === 'Crash ' ? 'crash' : 'restart', chosen),
   freeze: () => act('freeze', chosen),
   isolate: () => cutOff([chosen]),
+  link: () => toggle($('link').value),
   split: () => cutOff(all().slice(0, Math.max(1, Math.floor((scene.nodes - 1) / 2)))),
   heal: () => act('heal', `${all().join('.')}-${all().join('.')}`),
-  seed: () => { Object.assign(scene, { seed: Math.floor(Math.random() * 1e6), actions: [] }); now = 0; branch(); },
+  seed: () => { Object.assign(scene, { seed: Math.floor(Math.random() * 1e6), actions: [] }); branch(0); },
 };
 const turn = by => choose((chosen - 1 + by + scene.nodes) % scene.nodes + 1);
 const faster = by => { $('speed').selectedIndex = Math.max(0, Math.min($('speed').selectedIndex + by, $('speed').length - 1)); };
 const KEYS = {
   c: DO.crash, f: DO.freeze, x: DO.isolate, s: DO.split, m: DO.heal, t: DO.seed, l: () => toggleLegend(),
-  ' ': () => pause(playing), ArrowLeft: () => skip(false), ArrowRight: () => skip(true),
+  ' ': () => pause(playing), ArrowLeft: previousEvent, ArrowRight: nextEvent,
   ArrowUp: () => turn(-1), ArrowDown: () => turn(1), '+': () => faster(1), '-': () => faster(-1),
 };
 
@@ -337,11 +389,11 @@ document.addEventListener('keyup', event => { if (event.key === ' ' && shortcut(
 
 for (const button of document.querySelectorAll('[data-do]')) button.addEventListener('click', () => DO[button.dataset.do]());
 $('play').addEventListener('click', () => pause(playing));
-$('back').addEventListener('click', () => skip(false));
-$('next').addEventListener('click', () => skip(true));
+$('back').addEventListener('click', previousEvent);
+$('next').addEventListener('click', nextEvent);
 $('when').addEventListener('input', () => jump(Number($('when').value)));
 $('who').addEventListener('change', () => choose(Number($('who').value)));
-$('link').addEventListener('change', () => { if ($('link').value) toggle($('link').value); $('link').value = ''; });
+$('link').addEventListener('change', show);
 $('save').addEventListener('click', save);
 $('help').addEventListener('click', () => toggleLegend());
 $('lesson').addEventListener('change', () => begin($('lesson').value));

@@ -42,6 +42,8 @@ async function film(text) {
   return JSON.parse(body);
 }
 
+/** The time beyond which the scene cannot be played. A recording with too many messages ends early. */
+const limit = () => Math.min(LENGTH, ...films.filter(film => film.limit).map(film => after(film.limit)));
 const all = () => Array.from({ length: scene.nodes }, (_, nth) => nth + 1);
 const pair = (a, b) => `${Math.min(a, b)}-${Math.max(a, b)}`;
 /** The requests of the scene's protocols. The first letter of each is its shortcut. */
