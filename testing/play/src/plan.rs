@@ -81,6 +81,9 @@ fn election_winners(recording: &Recording) -> Vec<(u64, NodeId)> {
 }
 
 /// The request that the simulator's Raft cluster makes of a command's number. `None` is a batch of writes.
+///
+/// This repeats the cluster's `command` in `quorate-subjects`, on which the page must not depend. The test
+/// `an_export_has_the_requests_of_its_scene` fails if the two differ.
 fn request_of(seed: u64, number: u64) -> Option<&'static str> {
     let mut rng = Rng::new(seed).fork(COMMAND_STREAM).fork(number);
     match rng.below(8) {

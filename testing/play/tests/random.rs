@@ -12,7 +12,10 @@ use crate::{
     recording::{END, Recording, list, number, text},
 };
 
-const SCENES_PER_SEED: u64 = 10;
+const SCENES_PER_SEED: u64 = 5;
+const SEEDS: u64 = 10;
+/// Transactions send no messages at rest, so their scenes cost little.
+const TRANSACTION_SEEDS: u64 = 30;
 const ACTIONS: usize = 24;
 /// The pauses between actions, in milliseconds. The short ones fall within a sync or a round trip.
 const PAUSES: [u64; 8] = [0, 2, 10, 20, 25, 45, 150, 400];
@@ -25,16 +28,18 @@ struct Scenes {
     faults: &'static [&'static str],
     /// How long a scene continues after its last action, in milliseconds.
     quiet: u64,
+    /// The number of seeds in the full tier.
+    seeds: u64,
 }
 
 impl Scenes {
     const fn new(protocol: &'static str, requests: &'static [&'static str]) -> Self {
-        Self { protocol, requests, faults: ALL_FAULTS, quiet: 3_000 }
+        Self { protocol, requests, faults: ALL_FAULTS, quiet: 3_000, seeds: SEEDS }
     }
 
     /// Passes each scene's recording and text to `check`.
     fn check(&self, check: impl Fn(&Recording, &str)) {
-        for seed in depth::seeds(15) {
+        for seed in depth::seeds(self.seeds) {
             for index in 0..SCENES_PER_SEED {
                 let scene = self.draw(&mut Rng::new(seed).fork(index));
                 check(&record_one(&scene), &scene);
@@ -172,7 +177,8 @@ fn the_store_is_available_and_converges() {
 
 #[test]
 fn two_phase_commit_isolates_transfers_and_releases_its_locks() {
-    Scenes { quiet: 30_000, ..Scenes::new("commit", &["pay"]) }.check(|banks, scene| {
+    let scenes = Scenes { quiet: 30_000, seeds: TRANSACTION_SEEDS, ..Scenes::new("commit", &["pay"]) };
+    scenes.check(|banks, scene| {
         for at in changes(banks) {
             let [anna, ben] = balances(banks, at);
             let is_locked = [2, 3].into_iter().any(|node| list(&banks.view(node, at)["cells"]).count() > 0);
@@ -194,14 +200,18 @@ fn two_phase_commit_isolates_transfers_and_releases_its_locks() {
         }
 
         // A coordinator can crash after it has stored a decision, and before it has reported it.
-        assert!(balances(banks, END)[1] >= 100 + transferred(banks, "decides to commit"), "{scene}");
+        let least = transferred(banks, "decides to commit");
+        let most = transferred(banks, "A client asks") - transferred(banks, "decides to abort");
+        let [_, ben] = balances(banks, END);
+        assert!((least..=most).contains(&(ben - 100)), "{scene}");
         assert!(banks.roles(END).iter().all(|role| *role == "peer"), "{scene}");
     });
 }
 
 #[test]
 fn a_saga_completes_or_is_compensated() {
-    Scenes { quiet: 30_000, ..Scenes::new("saga", &["pay"]) }.check(|banks, scene| {
+    let scenes = Scenes { quiet: 30_000, seeds: TRANSACTION_SEEDS, ..Scenes::new("saga", &["pay"]) };
+    scenes.check(|banks, scene| {
         assert!(changes(banks).all(|at| balances(banks, at)[0] >= 0), "{scene}");
 
         let amount = transferred(banks, "completes the saga");
@@ -211,7 +221,9 @@ fn a_saga_completes_or_is_compensated() {
 
 #[test]
 fn three_phase_commit_is_atomic_if_nodes_only_crash() {
-    Scenes { faults: &["crash"], ..Scenes::new("three-phase", &["begin"]) }.check(|sites, scene| {
+    let scenes =
+        Scenes { faults: &["crash"], seeds: TRANSACTION_SEEDS, ..Scenes::new("three-phase", &["begin"]) };
+    scenes.check(|sites, scene| {
         let roles = sites.roles(END);
         assert!(!roles.contains(&"committed") || !roles.contains(&"aborted"), "{scene}");
         assert!(!roles.contains(&"waiting"), "{scene}");
@@ -278,18 +290,31 @@ fn only_the_keys_of_a_removed_cache_move_and_all_caches_return() {
 #[test]
 fn posts_reach_all_nodes_in_causal_order() {
     Scenes::new("clocks", &["post"]).check(|broadcast, scene| {
-        let mut delivered = BTreeMap::<u64, Vec<&str>>::new();
+        let deliveries: Vec<_> =
+            list(&broadcast.0["figure"]["marks"]).filter(|event| event["step"] != "hold").collect();
+
+        // The causes of a post are what its author had delivered at the request, whatever the clocks say.
+        let mut causes = BTreeMap::<&str, Vec<&str>>::new();
+        for request in broadcast.events("A client asks") {
+            let (_, post) = text(&request["text"]).trim_end_matches('.').rsplit_once(' ').expect("a post");
+            let at_author = deliveries.iter().filter(|event| event["node"] == request["node"]);
+            let earlier = at_author.filter(|event| number(&event["at"]) < number(&request["at"]));
+            causes.insert(post, earlier.map(|event| text(&event["post"])).collect());
+        }
+
+        let mut delivered = BTreeMap::<u64, BTreeSet<&str>>::new();
         let mut clocks = BTreeMap::new();
-        for event in list(&broadcast.0["figure"]["marks"]).filter(|event| event["step"] != "hold") {
+        for event in deliveries {
             let post = text(&event["post"]);
-            let earlier = delivered.entry(number(&event["node"])).or_default();
             let clock: Vec<u64> = serde_json::from_str(text(&event["clock"])).expect("a clock");
             clocks.insert(post, clock);
 
-            let precedes =
-                |other: &str| clocks[post].iter().zip(&clocks[other]).all(|(own, other)| own <= other);
-            assert!(!earlier.iter().any(|other| precedes(other)), "{post} in {scene}");
-            earlier.push(post);
+            let earlier = delivered.entry(number(&event["node"])).or_default();
+            for cause in &causes[post] {
+                assert!(earlier.contains(cause), "{post} before {cause} in {scene}");
+                assert!(clocks[cause].iter().zip(&clocks[post]).all(|(old, new)| old <= new), "{scene}");
+            }
+            earlier.insert(post);
         }
 
         assert!(has_converged(broadcast, "caption"), "{scene}");

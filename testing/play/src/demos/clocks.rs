@@ -41,8 +41,12 @@ impl Demo for ClocksDemo {
     }
 
     fn on_request(&mut self, _: &str, context: &mut Context<'_, Broadcast>) {
-        context.submit(Command::Broadcast(value_name(self.posts).into()));
+        let id = context.node;
+        let post = value_name(self.posts);
         self.posts += 1;
+
+        context.add_caption(Importance::Minor, format_args!("A client asks {id} to post {post}."));
+        context.submit(Command::Broadcast(post.into()));
     }
 
     fn on_event(&mut self, event: Event, context: &mut Context<'_, Broadcast>) {
