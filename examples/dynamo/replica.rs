@@ -26,8 +26,8 @@ struct Entry {
     actor: Actor,
     /// The nodes that have confirmed these values since the key's latest repair began.
     confirmed: BTreeSet<NodeId>,
-    /// Whether these values have reached all owners.
-    is_repaired: bool,
+    /// The latest owners that have all had these values. The key may have other owners by now.
+    repaired_on: Vec<NodeId>,
 }
 
 impl Replica {
@@ -76,8 +76,8 @@ impl Replica {
         keys
     }
 
-    pub(super) fn is_repaired(&self, key: &str) -> bool {
-        self.entries.get(key).is_some_and(|entry| entry.is_repaired)
+    pub(super) fn is_repaired(&self, key: &str, owners: &[NodeId]) -> bool {
+        self.entries.get(key).is_some_and(|entry| entry.repaired_on == owners)
     }
 
     /// Notes that a node has these values, and drops the key once all its owners have what this replica has (a handoff).
@@ -89,7 +89,7 @@ impl Replica {
         }
 
         if owners.iter().all(|owner| *owner == self.id || entry.confirmed.contains(owner)) {
-            entry.is_repaired = true;
+            entry.repaired_on = owners.to_vec();
         }
         if owners.iter().all(|owner| entry.confirmed.contains(owner)) {
             self.entries.remove(key);
@@ -101,10 +101,10 @@ impl Replica {
             values: Values::new(),
             actor: (self.id, self.epochs.draw()),
             confirmed: BTreeSet::new(),
-            is_repaired: false,
+            repaired_on: Vec::new(),
         });
         entry.confirmed.clear();
-        entry.is_repaired = false;
+        entry.repaired_on.clear();
         entry
     }
 }

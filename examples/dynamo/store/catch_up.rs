@@ -39,8 +39,10 @@ impl Store {
         }
 
         // Until a key has reached its owners, any node may have had its other copy.
-        let is_needed =
-            |key: &&String| !self.replica.is_repaired(key) || self.peers.owners(key).contains(&from);
+        let is_needed = |key: &&String| {
+            let owners = self.peers.owners(key);
+            owners.contains(&from) || !self.replica.is_repaired(key, &owners)
+        };
         let response = match self.replica.keys_after(after).find(is_needed) {
             Some(key) => Message::Fetched { request, key: key.clone(), values: self.replica.get(key) },
             None => Message::FetchedAll { request, peers: self.peers.ids().collect() },

@@ -231,6 +231,31 @@ fn a_node_that_does_not_own_a_key_fetches_it_only_until_the_owners_have_it() {
     assert!(gets_key(&mut node, asking));
 }
 
+/// The two nodes that took a write during a partition have its only copies, although neither owns it afterwards.
+#[test]
+fn a_key_with_new_owners_is_fetched_until_they_have_it() {
+    let [asking, others @ ..] = [2, 3, 4, 5].map(NodeId);
+    let mut node = new_process(1);
+    add_peer(&mut node, asking);
+    let keys: Vec<_> = (0..100).map(|number| format!("key {number}")).collect();
+    for key in &keys {
+        let values = write(&mut node, key, "value");
+        confirm(&mut node, &[asking], key, &values);
+    }
+    for peer in others {
+        add_peer(&mut node, peer);
+    }
+
+    let mut after = None;
+    for expected in BTreeSet::from_iter(keys) {
+        node.receive(NOW, asking, Message::Fetch { request: 0, after });
+        let is_expected =
+            |message: &Message| matches!(message, Message::Fetched { key, .. } if *key == expected);
+        assert!(sent(&mut node, 0).iter().any(is_expected), "{expected}");
+        after = Some(expected);
+    }
+}
+
 /// No repair arrives, and a fifth of the other messages are lost, so many keys have only two copies.
 #[test]
 fn a_rolling_restart_loses_no_write() {
