@@ -28,6 +28,7 @@ pub(super) struct Driver {
     pub(super) last_tag: u64,
     /// Whether the log says that this node has joined, and has reported no trouble since.
     pub(super) has_joined: bool,
+    pub(super) started: Instant,
 }
 
 impl Driver {
@@ -104,11 +105,12 @@ impl Driver {
                 warn("this node is leaving, but is still a voter. Keep it running until it exits");
             } else if is_leaving {
                 warn("waiting for a leader. If this lasts, check the voters, the seeds and the UDP port");
-            } else if status::lacks_majority(node) {
+            } else if self.started.elapsed() >= status::ELECTION_WAIT && status::lacks_majority(node) {
                 warn(&format!("{NO_MAJORITY}: {}", status::describe(node)));
                 self.has_joined = false;
             } else if !self.has_joined && status::has_joined(node) {
-                print(&format!("{} has joined the cluster: {}", self.id, status::describe(node)));
+                let members = status::voters_and_leader(node.second());
+                print(&format!("{} has joined the cluster: {members}", self.id));
                 self.has_joined = true;
             }
 

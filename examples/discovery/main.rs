@@ -14,7 +14,7 @@ mod log;
 pub(crate) mod map;
 pub(crate) mod recipe;
 mod start;
-mod status;
+pub(crate) mod status;
 mod tcp;
 mod udp;
 

@@ -1,7 +1,7 @@
 //! Starts a node: finds the name of its cluster, opens its sockets and its directory, and spawns its threads.
 
 use std::net::{SocketAddr, TcpListener, UdpSocket};
-use std::{collections::BTreeSet, sync::Arc, sync::mpsc, thread, time::Duration};
+use std::{collections::BTreeSet, sync::Arc, sync::mpsc, thread, time::Duration, time::Instant};
 
 use quorate_gossip::{self as gossip, Gossip};
 use quorate_journal::{Durable, Folder, Identity, Limits, Runner};
@@ -64,6 +64,7 @@ pub(super) fn run(options: &Options) -> Result<()> {
         replies,
         last_tag: 0,
         has_joined: false,
+        started: Instant::now(),
     };
     if bootstrap {
         driver.submit(Second(Command::NewCluster));

@@ -1,13 +1,19 @@
 //! What a node knows about its cluster, for the command `members` and for the log.
 
+use std::time::Duration;
+
 use quorate_gossip as gossip;
 use quorate_machine::{Either::First, NodeId};
+use quorate_raft::node::RaftNode;
 
 use super::log::explain;
 use super::recipe::{Command, Node};
 
 /// A node publishes this key by gossip while it runs, but cannot take part in Raft.
 const WAITING: &str = "waiting";
+
+/// After a start, Raft may find a leader before gossip finds the voters. This is enough for a few elections.
+pub(crate) const ELECTION_WAIT: Duration = Duration::from_secs(5);
 
 /// The voters, the leader, and the voters on which the cluster cannot count.
 pub(super) fn describe(node: &Node) -> String {
@@ -17,12 +23,7 @@ pub(super) fn describe(node: &Node) -> String {
     }
 
     let voters = raft.members().voters().ids();
-    let mut parts = vec![format!("voters {voters:?}")];
-    parts.push(match raft.leader() {
-        None => "no leader".into(),
-        Some(leader) if raft.are_members_settled() => format!("leader {leader}"),
-        Some(leader) => format!("changing to {:?}, leader {leader}", raft.members().target()),
-    });
+    let mut parts = vec![voters_and_leader(raft)];
 
     let unreachable: Vec<_> = voters.iter().filter(|id| !is_reachable(node, **id)).collect();
     if !unreachable.is_empty() {
@@ -33,6 +34,15 @@ pub(super) fn describe(node: &Node) -> String {
         parts.push(format!("waiting {waiting:?}"));
     }
     parts.join(", ")
+}
+
+pub(super) fn voters_and_leader(raft: &RaftNode) -> String {
+    let state = match raft.leader() {
+        None => "no leader".into(),
+        Some(leader) if raft.are_members_settled() => format!("leader {leader}"),
+        Some(leader) => format!("changing to {:?}, leader {leader}", raft.members().target()),
+    };
+    format!("voters {:?}, {state}", raft.members().voters().ids())
 }
 
 /// Whether this node has a leader, and is a voter of a committed membership.
@@ -60,7 +70,8 @@ pub(super) fn publish(node: &Node) -> Option<Command> {
 }
 
 fn is_reachable(node: &Node, id: NodeId) -> bool {
-    id == node.second().status().id || node.first().member(id).is_some()
+    let raft = node.second();
+    id == raft.status().id || raft.leader() == Some(id) || node.first().member(id).is_some()
 }
 
 fn is_waiting(node: &Node, id: NodeId) -> bool {

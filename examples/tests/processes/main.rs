@@ -293,6 +293,7 @@ fn main() -> ExitCode {
             members::members_names_a_dead_and_a_wiped_voter
         ),
         test("members::a_lost_majority_is_logged", members::a_lost_majority_is_logged),
+        test("members::a_restart_is_no_lost_majority", members::a_restart_is_no_lost_majority),
         test("members::the_last_voter_cannot_leave", members::the_last_voter_cannot_leave),
         test("members::a_failed_send_is_logged", members::a_failed_send_is_logged),
         test("members::bad_lines_get_a_message", members::bad_lines_get_a_message),

@@ -5,7 +5,7 @@ pub(crate) mod churn;
 use std::collections::BTreeMap;
 use std::io::{self, Write as _};
 use std::net::{TcpListener, TcpStream, UdpSocket};
-use std::{fs, path::Path, path::PathBuf, process::Command, process::Stdio};
+use std::{fs, path::Path, path::PathBuf, process::Command, process::Stdio, time::Instant};
 
 use quorate_machine::NodeId;
 use quorate_raft::{Body, Envelope, LogId, Message, Term, Waiting};
@@ -14,6 +14,7 @@ use quorate_sim::ports::free_addresses;
 use tempfile::TempDir;
 
 use crate::discovery::cluster::{ClusterName, PROTOCOL};
+use crate::discovery::status::ELECTION_WAIT;
 use crate::raft_sqlite::tcp::{read_frame, write_frame};
 use crate::stored::copy_stored;
 
@@ -381,6 +382,32 @@ pub(crate) fn a_lost_majority_is_logged() {
     for node in cluster.nodes.values() {
         node.wait_for(&Waiting::LostMajority.to_string());
     }
+}
+
+/// Their only seed is down, so only Raft connects the two nodes.
+pub(crate) fn a_restart_is_no_lost_majority() {
+    let mut cluster = Cluster::with_voters(&[1, 2, 3]);
+    cluster.kill(1);
+    cluster.expect(2, "put name Ben", "ok"); // both nodes have then stored the membership
+    cluster.nodes.clear();
+
+    cluster.seeds = vec![1];
+    let started = Instant::now();
+    cluster.start(2);
+    cluster.start(3);
+
+    for node in cluster.nodes.values() {
+        node.wait_for("has joined the cluster");
+        let log = node.output();
+        // On a busy host, an election can take so long that the warning is due.
+        assert!(!log.contains("no majority") || started.elapsed() >= ELECTION_WAIT, "{log}");
+
+        let mut joins = log.lines().filter(|line| line.contains("has joined"));
+        assert!(joins.all(|line| !line.contains("unreachable") && !line.contains("waiting")), "{log}");
+    }
+    eventually("the follower counts its leader as reachable", || {
+        cluster.nodes.values().find(|node| node.ask("members").ends_with(", unreachable [n1]"))
+    });
 }
 
 pub(crate) fn the_last_voter_cannot_leave() {
