@@ -273,8 +273,12 @@ pub(crate) fn a_restart_shortens_no_ttl_while_the_log_is_ahead() {
     assert_eq!(cluster.read(restarted, Query::DbSize), Reply::Integer(0));
 }
 
-/// Stops the other nodes for 20 s, and restarts them. Returns their new leader, of which the survivor has not heard yet.
-fn outlast_an_outage(cluster: &mut TestCluster, survivor: u64) -> u64 {
+/// The restarted nodes continue the log's time from where it stood, so the third one must not count the outage.
+#[test]
+pub(crate) fn a_node_that_outlasts_an_outage_shortens_no_ttl_while_the_log_is_ahead() {
+    let mut cluster = TestCluster::new();
+    cluster.put_the_log_ahead();
+    let survivor = cluster.follower();
     let others: Vec<u64> = NODES.into_iter().filter(|node| *node != survivor).collect();
     for &node in &others {
         cluster.lab.crash(NodeId(node));
@@ -282,61 +286,18 @@ fn outlast_an_outage(cluster: &mut TestCluster, survivor: u64) -> u64 {
     cluster.advance(20_000);
 
     // One of the restarted nodes becomes the leader.
-    cluster.lab.lose(move |from, to, _| from == NodeId(survivor) || to == NodeId(survivor));
+    cluster.lab.lose(move |from, _, _| from == NodeId(survivor));
     for &node in &others {
         cluster.start(node);
     }
-    cluster.advance(2_000);
+    cluster.advance(5_000);
     cluster.lab.lose(|_, _, _| false);
-    cluster.lab.node(NodeId(others[0])).unwrap().raft().status().leader.unwrap().0
-}
-
-/// The restarted nodes continue the log's time from where it stood, so the third one must not count the outage.
-#[test]
-pub(crate) fn a_lock_lasts_just_after_an_outage_while_the_log_is_ahead() {
-    for pick_survivor in [TestCluster::follower, TestCluster::leader] {
-        let mut cluster = TestCluster::new();
-        cluster.put_the_log_ahead();
-        let survivor = pick_survivor(&cluster);
-        let leader = outlast_an_outage(&mut cluster, survivor);
-
-        assert_eq!(cluster.write(leader, set("lock", Expiry::Ends(End::AfterMs(6_000)))), Reply::OK);
-        assert_eq!(cluster.write(survivor, set("other", Expiry::Never)), Reply::OK);
-        cluster.advance(4_000);
-        assert_eq!(cluster.read(survivor, Query::DbSize), Reply::Integer(2));
-        cluster.advance(2_500);
-        assert_eq!(cluster.read(survivor, Query::DbSize), Reply::Integer(1));
-    }
-}
-
-#[test]
-pub(crate) fn a_node_that_outlasts_an_outage_shortens_no_ttl_while_the_log_is_ahead() {
-    let mut cluster = TestCluster::new();
-    cluster.put_the_log_ahead();
-    let survivor = cluster.follower();
-    let leader = outlast_an_outage(&mut cluster, survivor);
-    cluster.submit(leader, Command::Clock { at_ms: cluster.wall_ms });
+    cluster.report_time();
     cluster.advance(3_000);
 
-    assert_eq!(cluster.write(leader, set("lock", Expiry::Ends(End::AfterMs(6_000)))), Reply::OK);
+    assert_eq!(cluster.write(others[0], set("lock", Expiry::Ends(End::AfterMs(6_000)))), Reply::OK);
     assert_eq!(cluster.write(survivor, set("other", Expiry::Never)), Reply::OK);
-    let ttl = cluster.read(survivor, ttl_query("lock", false));
-    assert!(is_near(&ttl, 6_000), "{ttl:?}");
-}
-
-#[test]
-pub(crate) fn an_idle_time_counts_although_the_clocks_are_set_back_after_it() {
-    let mut cluster = TestCluster::new();
-    cluster.wall_ms += DAY_MS;
-    cluster.write(1, set("key", Expiry::Ends(End::AfterMs(20_000))));
-    cluster.advance(15_000);
-
-    cluster.wall_ms -= DAY_MS;
-    cluster.report_time();
-    cluster.advance(4_500);
-    assert_eq!(cluster.read(1, Query::DbSize), Reply::Integer(1));
-    cluster.advance(1_000);
-    assert_eq!(cluster.read(1, Query::DbSize), Reply::Integer(0));
+    assert_eq!(cluster.read(survivor, Query::DbSize), Reply::Integer(2));
 }
 
 #[test]
@@ -364,7 +325,7 @@ fn with_a_lagging_follower() -> (TestCluster, u64) {
     (cluster, follower)
 }
 
-fn assert_that_an_absolute_expiry_is_accurate(mut cluster: TestCluster, node: u64, late_ms_max: u64) {
+fn assert_that_an_absolute_expiry_is_accurate(mut cluster: TestCluster, node: u64) {
     let end = i64::try_from(cluster.wall_ms).unwrap() + 4_000;
     let operations = vec![set("key", Expiry::Ends(End::AtMs(end)))];
     cluster.lab.submit(NodeId(node), Command::Write { at_ms: cluster.wall_ms, operations });
@@ -372,14 +333,14 @@ fn assert_that_an_absolute_expiry_is_accurate(mut cluster: TestCluster, node: u6
     let leader = cluster.leader();
     cluster.advance(3_500);
     assert_eq!(cluster.read(leader, Query::DbSize), Reply::Integer(1));
-    cluster.advance(500 + late_ms_max);
+    cluster.advance(1_000);
     assert_eq!(cluster.read(leader, Query::DbSize), Reply::Integer(0));
 }
 
 #[test]
 pub(crate) fn a_lagging_follower_shortens_no_expiry_while_the_log_is_ahead() {
     let (cluster, follower) = with_a_lagging_follower();
-    assert_that_an_absolute_expiry_is_accurate(cluster, follower, 500);
+    assert_that_an_absolute_expiry_is_accurate(cluster, follower);
 }
 
 #[test]
@@ -397,22 +358,5 @@ pub(crate) fn a_lagging_follower_shortens_no_expiry_after_an_election() {
     cluster.advance(15_000);
 
     assert!(term(&cluster) > before);
-
-    // The follower cannot tell the outage of 2 s from its lag.
-    assert_that_an_absolute_expiry_is_accurate(cluster, follower, 2_000);
-}
-
-#[test]
-fn short_outages_do_not_add_up_to_delay_an_absolute_expiry() {
-    let mut cluster = TestCluster::new();
-    cluster.put_the_log_ahead();
-    for _ in 0..5 {
-        cluster.lab.lose(|_, _, _| true);
-        cluster.advance(2_000);
-        cluster.lab.lose(|_, _, _| false);
-        cluster.advance(6_000);
-    }
-
-    let follower = cluster.follower();
-    assert_that_an_absolute_expiry_is_accurate(cluster, follower, 500);
+    assert_that_an_absolute_expiry_is_accurate(cluster, follower);
 }

@@ -6,7 +6,7 @@ use quorate_machine::Time;
 use quorate_raft::Term;
 
 /// The delay of entries may grow by this much without setting the clock back.
-const LATE_MS_MAX: u64 = 250;
+const LATE_MS_MAX: u64 = 1_000;
 /// Two late entries show a new time of the log if they are applied at least this far apart, which is a little less than
 /// the interval of an idle leader's ticks.
 const AGREEMENT_INTERVAL: Duration = Duration::from_millis(900);
@@ -56,9 +56,9 @@ impl LogClock {
 
     /// Records that the log's time has advanced.
     ///
-    /// After an outage, the log's time continues from where it stood. A node that has kept running must set this clock
-    /// back, or it would report TTLs that are too short, and its absolute expiries would be late. But entries also look
-    /// late if commits are slow, or if this node lags.
+    /// After an outage, the nodes that have restarted continue the log's time from where it stood. A node that has kept
+    /// running must set its clock back too, or its next write would expire their keys early. But entries also look late
+    /// if commits are slow, or if this node lags.
     ///
     /// An entry's *delay* is how far its time is behind this clock. The clock goes back only in a new term, and only
     /// if the delay has grown and then stays the same. Suppose, as the tests below do, that two entries are applied when
