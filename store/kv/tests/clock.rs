@@ -203,26 +203,6 @@ pub(crate) fn a_key_that_expired_during_an_outage_is_not_read() {
 }
 
 #[test]
-pub(crate) fn a_watched_key_that_has_expired_behind_a_thousand_others_is_a_conflict() {
-    let mut cluster = TestCluster::new();
-    cluster.transact(Vec::new()); // the store begins to count changes
-    let node = cluster.follower();
-    let version =
-        |cluster: &TestCluster| cluster.lab.node(NodeId(node)).unwrap().store().version(&"watched".into());
-    let unchanged = vec![("watched".into(), version(&cluster))];
-
-    let expiring = |number| set(&format!("key {number}"), Expiry::Ends(End::AfterMs(60_000)));
-    let mut operations: Vec<_> = (0..1_000).map(expiring).collect();
-    operations.push(set("watched", Expiry::Ends(End::AfterMs(60_001))));
-    cluster.submit(node, Command::Write { at_ms: cluster.wall_ms, operations });
-
-    // The entry of the transaction would expire all keys, but remove only the others.
-    let transaction = Transaction { unchanged, steps: Vec::new() };
-    let replies = cluster.submit(node, Command::Transact { at_ms: cluster.wall_ms + 61_000, transaction });
-    assert_eq!(replies, [Reply::Nil]);
-}
-
-#[test]
 fn transactions_follow_the_same_clock() {
     let mut cluster = TestCluster::new();
     cluster.put_the_log_ahead();
@@ -359,4 +339,26 @@ pub(crate) fn a_lagging_follower_shortens_no_expiry_after_an_election() {
 
     assert!(term(&cluster) > before);
     assert_that_an_absolute_expiry_is_accurate(cluster, follower);
+}
+
+#[test]
+fn a_watched_key_that_had_expired_before_is_no_conflict() {
+    let mut cluster = TestCluster::new();
+    cluster.transact(Vec::new()); // the store begins to count changes
+    let node = cluster.follower();
+
+    // Each of the next entries removes a thousand keys, and most of them change the version of a missing key.
+    let expiring = |number| set(&format!("key {number}"), Expiry::Ends(End::AfterMs(60_000)));
+    let mut operations: Vec<_> = (0..10_000).map(expiring).collect();
+    operations.push(set("watched", Expiry::Ends(End::AfterMs(60_001))));
+    cluster.submit(node, Command::Write { at_ms: cluster.wall_ms, operations });
+    cluster.wall_ms += 61_000;
+    cluster.write(node, Operation::Tick);
+
+    let succeeds = (0..8).any(|_| {
+        let version = cluster.lab.node(NodeId(node)).unwrap().store().version(&"watched".into());
+        let transaction = Transaction { unchanged: vec![("watched".into(), version)], steps: Vec::new() };
+        cluster.submit(node, Command::Transact { at_ms: cluster.wall_ms, transaction }) != [Reply::Nil]
+    });
+    assert!(succeeds);
 }

@@ -70,6 +70,30 @@ pub(crate) fn a_version_lasts_until_the_next_change_of_its_key() {
 }
 
 #[test]
+pub(crate) fn a_write_is_noticed_while_its_expired_key_is_not_removed() {
+    let mut store = Store::new();
+    store.transact(1, u64::MAX, Transaction::default());
+    let before = store.batch();
+
+    let expiring = |key: Bytes, at_ms| {
+        let expiry = Expiry::Ends(End::AtMs(at_ms));
+        let value = "v".into();
+        Operation::Set(Set { key, value, condition: Condition::Always, expiry, answer: SetAnswer::Status })
+    };
+    for number in 0..1_000 {
+        apply(&mut store, 1, expiring(format!("key {number}").into(), 5));
+    }
+    apply(&mut store, 1, expiring(KEY, 6));
+    let written = store.batch();
+
+    // This batch expires all keys, but removes only the others.
+    apply(&mut store, 9, Operation::Tick);
+    assert_eq!(store.answer(&Query::Get { key: KEY }, 9), Reply::Nil);
+    assert!(store.is_written_after(&KEY, before));
+    assert!(!store.is_written_after(&KEY, written));
+}
+
+#[test]
 pub(crate) fn a_transaction_that_depends_on_an_older_version_does_nothing() {
     let mut store = Store::new();
     store.transact(1, u64::MAX, Transaction::default());

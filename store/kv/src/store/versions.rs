@@ -76,10 +76,15 @@ impl Store {
         Version { exists: false, batch }
     }
 
-    /// Whether a key that was missing at this version is stored now. If it has expired but is not removed yet, its
-    /// [version](Self::version) is the same as before. That cannot change, because stored logs depend on it.
-    pub(crate) fn has_appeared(&self, key: &Bytes, version: Version) -> bool {
-        !version.exists && self.items.contains_key(&Slot::of(key))
+    /// The number of the last applied batch, or 0 until [changes are counted](Self::counts_changes).
+    pub const fn batch(&self) -> u64 {
+        self.versions.batch
+    }
+
+    /// Whether a key is stored, and was written after this batch. If it has expired but is not removed yet, its
+    /// [version](Self::version) does not show that write. That cannot change, because stored logs depend on it.
+    pub fn is_written_after(&self, key: &Bytes, batch: u64) -> bool {
+        self.items.get(&Slot::of(key)).is_some_and(|item| item.batch > batch)
     }
 
     /// Whether the store counts changes, which it does from the first [`Transaction`](crate::Transaction) on.
