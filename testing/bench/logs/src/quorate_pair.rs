@@ -21,7 +21,7 @@ mod api {
 
     /// The driver expects that the next timer is the leader's heartbeat, so no timer of gossip may expire.
     pub(super) fn start(id: NodeId, seed: u64) -> Log {
-        let day = Duration::from_secs(24 * 60 * 60);
+        let day = Duration::from_hours(24);
         let builder = gossip::Builder::lan(id, id.to_string()).configure(|config| {
             config.probe_every = day;
             config.gossip_every = day;

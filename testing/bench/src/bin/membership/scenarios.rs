@@ -12,7 +12,7 @@ const DISTURBANCE: Duration = Duration::from_secs(120);
 /// How long links stay broken.
 const LINK_OUTAGE: Duration = Duration::from_secs(180);
 /// How long the views may take to become right.
-const LIMIT: Duration = Duration::from_secs(900);
+const LIMIT: Duration = Duration::from_mins(15);
 
 /// The result of one run.
 pub(crate) struct Outcome {

@@ -1,4 +1,5 @@
 //! Compares `quorate_replica::Replica` with openraft. `testing/bench/replica.sh --help` lists the options.
+#![allow(clippy::unused_async_trait_impl, reason = "it implements asynchronous traits in memory")]
 #![forbid(unsafe_code)]
 #![allow(clippy::disallowed_types, reason = "openraft's storage is shared between tasks")]
 #![expect(clippy::print_stdout, clippy::print_stderr, reason = "it prints figures and errors")]

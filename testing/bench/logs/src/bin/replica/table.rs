@@ -114,7 +114,7 @@ fn run(mut program: Command, engine: Engine, load: Load) -> Result<Outcome, Prob
 }
 
 fn name(value: &impl ValueEnum) -> String {
-    value.to_possible_value().map(|value| value.get_name().to_owned()).unwrap_or_default()
+    value.to_possible_value().map_or_default(|value| value.get_name().to_owned())
 }
 
 impl Engine {
