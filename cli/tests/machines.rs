@@ -193,7 +193,7 @@ fn machines_serve_clients_over_tls_while_one_of_them_is_cut_off() {
         assert!(!output.status.success(), "{arguments}");
         stdout(&output) + &stderr(&output)
     };
-    assert!(rejected("GET greeting").contains("the node requires TLS; use --authority FILE"));
+    assert!(rejected("GET greeting").contains("must be encrypted: pass ca.crt with --authority"));
 
     let unauthenticated = rejected("--authority certificates/ca.crt GET greeting");
     assert!(unauthenticated.starts_with("NOAUTH Authentication required."), "{unauthenticated}");
