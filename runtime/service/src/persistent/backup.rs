@@ -183,7 +183,7 @@ impl<S: PersistentStateMachine> BackupStream<S> {
     /// row that could not be restored fails the backup.
     ///
     /// # Errors
-    /// [`BackupError::Database`], or [`BackupError::Output`], also if `path` is a link or a device.
+    /// [`BackupError::Database`], or [`BackupError::Output`], including when `path` is a link or a device.
     pub fn save(self, path: impl AsRef<Path>) -> Result<(), BackupError> {
         let output = PrivateFile::create(path.as_ref()).map_err(BackupError::Output)?;
         self.write_to(output.file())?;

@@ -101,7 +101,7 @@ impl<S: Part> Shards<S> {
     /// ```
     ///
     /// # Errors
-    /// [`BackupError`], also if `path` is a link or a device.
+    /// [`BackupError`], including when `path` is a link or a device.
     pub async fn save_backup(&self, path: impl AsRef<Path>) -> Result<(), BackupError> {
         let output = PrivateFile::create(path.as_ref()).map_err(BackupError::Output)?;
         self.backup(output.file()).await?;

@@ -80,7 +80,7 @@ fn a_long_election_timeout_is_enough_for_slow_disks() {
     assert!(events.any(|event| matches!(event, log::Event::Proposed { .. })));
 }
 
-/// `batch_bytes_max` must be the same on all nodes, also while some run 0.1.13, which gave each omitted size its default.
+/// `batch_bytes_max` must be the same on all nodes, even while some run 0.1.13, which gave each omitted size its default.
 #[test]
 fn sizes_that_fit_the_defaults_change_no_other_size() {
     fn check<T: Serialize + DeserializeOwned>(default: &T, sizes: &Value) {
