@@ -45,7 +45,11 @@ impl TestCluster {
     }
 
     fn leader(&self) -> u64 {
-        self.lab.node(NodeId(1)).unwrap().raft().status().leader.unwrap().0
+        self.leader_known_to(1)
+    }
+
+    fn leader_known_to(&self, node: u64) -> u64 {
+        self.lab.node(NodeId(node)).unwrap().raft().status().leader.unwrap().0
     }
 
     fn follower(&self) -> u64 {
@@ -239,8 +243,7 @@ pub(crate) fn a_restart_shortens_no_ttl_while_the_log_is_ahead() {
 
     // The other follower puts its own time into the log right after the lock.
     let other = NODES.into_iter().find(|node| *node != restarted && *node != cluster.leader()).unwrap();
-    let lock = set("lock", Expiry::Ends(End::AfterMs(6_000)));
-    for (node, operation) in [(restarted, lock), (other, Operation::Tick)] {
+    for (node, operation) in [(restarted, lock()), (other, Operation::Tick)] {
         cluster
             .lab
             .submit(NodeId(node), Command::Write { at_ms: cluster.wall_ms, operations: vec![operation] });
@@ -253,31 +256,157 @@ pub(crate) fn a_restart_shortens_no_ttl_while_the_log_is_ahead() {
     assert_eq!(cluster.read(restarted, Query::DbSize), Reply::Integer(0));
 }
 
-/// The restarted nodes continue the log's time from where it stood, so the third one must not count the outage.
-#[test]
-pub(crate) fn a_node_that_outlasts_an_outage_shortens_no_ttl_while_the_log_is_ahead() {
-    let mut cluster = TestCluster::new();
-    cluster.put_the_log_ahead();
-    let survivor = cluster.follower();
+/// Stops the other nodes for 20 s, and restarts them. Returns their new leader, of which the survivor has not heard yet.
+fn outlast_an_outage(cluster: &mut TestCluster, survivor: u64) -> u64 {
     let others: Vec<u64> = NODES.into_iter().filter(|node| *node != survivor).collect();
     for &node in &others {
         cluster.lab.crash(NodeId(node));
     }
     cluster.advance(20_000);
 
-    // One of the restarted nodes becomes the leader.
-    cluster.lab.lose(move |from, _, _| from == NodeId(survivor));
+    cluster.lab.lose(move |from, to, _| from == NodeId(survivor) || to == NodeId(survivor));
     for &node in &others {
         cluster.start(node);
     }
-    cluster.advance(5_000);
+    cluster.advance(2_000);
     cluster.lab.lose(|_, _, _| false);
+    cluster.leader_known_to(others[0])
+}
+
+fn lock() -> Operation {
+    set("lock", Expiry::Ends(End::AfterMs(6_000)))
+}
+
+/// Checks that a lock, which was just acquired, ends neither early nor more than `late_ms_max` late.
+#[track_caller]
+fn assert_that_the_lock_lasts(cluster: &mut TestCluster, node: u64, late_ms_max: u64) {
+    let exists = || Query::Exists { keys: vec!["lock".into()] };
+    cluster.advance(5_600);
+    assert_eq!(cluster.read(node, exists()), Reply::Integer(1), "the lock has ended early");
+    cluster.advance(500 + late_ms_max);
+    assert_eq!(cluster.read(node, exists()), Reply::Integer(0), "the lock has not ended");
+}
+
+/// The restarted nodes continue the log's time from where it stood, so the third one must not count the outage.
+#[test]
+pub(crate) fn a_lock_lasts_just_after_an_outage_while_the_log_is_ahead() {
+    for pick_survivor in [TestCluster::follower, TestCluster::leader] {
+        let mut cluster = TestCluster::new();
+        cluster.put_the_log_ahead();
+        let survivor = pick_survivor(&cluster);
+        let leader = outlast_an_outage(&mut cluster, survivor);
+
+        assert_eq!(cluster.write(leader, lock()), Reply::OK);
+        assert_eq!(cluster.write(survivor, set("other", Expiry::Never)), Reply::OK);
+        assert_that_the_lock_lasts(&mut cluster, survivor, 0);
+    }
+}
+
+#[test]
+pub(crate) fn a_lock_lasts_if_the_node_that_outlasted_an_outage_becomes_the_leader() {
+    let mut cluster = TestCluster::new();
+    cluster.put_the_log_ahead();
+    let survivor = cluster.follower();
+    let leader = outlast_an_outage(&mut cluster, survivor);
+
+    assert_eq!(cluster.write(leader, lock()), Reply::OK);
+    cluster.lab.run(Duration::from_millis(100));
+    cluster.submit(leader, Command::TransferLeadership(Some(NodeId(survivor))));
+    assert_that_the_lock_lasts(&mut cluster, survivor, 1_000);
+    assert_eq!(cluster.leader(), survivor);
+}
+
+#[test]
+pub(crate) fn a_lock_lasts_if_the_leader_was_paused_during_an_outage() {
+    let mut cluster = TestCluster::new();
+    cluster.put_the_log_ahead();
+    let paused = cluster.leader();
+    cluster.lab.pause(NodeId(paused));
+    let leader = outlast_an_outage(&mut cluster, paused);
+    assert_eq!(cluster.write(leader, lock()), Reply::OK);
+
+    // It still believes that it leads when it receives the write.
+    cluster.lab.lose(move |_, to, _| to == NodeId(paused));
+    cluster.lab.resume(NodeId(paused));
+    let write = Command::Write { at_ms: cluster.wall_ms, operations: vec![Operation::Tick] };
+    cluster.lab.submit(NodeId(paused), write);
+    cluster.lab.run(Duration::from_millis(20));
+    cluster.lab.lose(|_, _, _| false);
+    assert_that_the_lock_lasts(&mut cluster, leader, 0);
+}
+
+#[test]
+pub(crate) fn a_node_that_outlasts_an_outage_has_accurate_ttls_again() {
+    let mut cluster = TestCluster::new();
+    cluster.put_the_log_ahead();
+    let survivor = cluster.follower();
+    outlast_an_outage(&mut cluster, survivor);
     cluster.report_time();
     cluster.advance(3_000);
 
-    assert_eq!(cluster.write(others[0], set("lock", Expiry::Ends(End::AfterMs(6_000)))), Reply::OK);
-    assert_eq!(cluster.write(survivor, set("other", Expiry::Never)), Reply::OK);
-    assert_eq!(cluster.read(survivor, Query::DbSize), Reply::Integer(2));
+    assert_eq!(cluster.write(survivor, lock()), Reply::OK);
+    assert_that_the_lock_lasts(&mut cluster, survivor, 0);
+}
+
+#[test]
+pub(crate) fn a_follower_that_was_cut_off_begins_no_ttl_early() {
+    // The leader ticks each second, so one of these locks arrives long after a tick.
+    for cut_ms in [5_000, 5_300, 5_600] {
+        let mut cluster = TestCluster::new();
+        cluster.put_the_log_ahead();
+        let follower = cluster.follower();
+        cluster.lab.lose(move |from, to, _| from == NodeId(follower) || to == NodeId(follower));
+        cluster.advance(cut_ms);
+
+        cluster.lab.lose(|_, _, _| false);
+        assert_eq!(cluster.write(follower, lock()), Reply::OK);
+        assert_that_the_lock_lasts(&mut cluster, follower, 4_000);
+    }
+}
+
+#[test]
+pub(crate) fn a_leader_that_was_paused_and_replaced_shortens_no_expiry() {
+    let mut cluster = TestCluster::new();
+    cluster.put_the_log_ahead();
+    let paused = cluster.leader();
+    cluster.lab.lose(move |_, to, _| to == NodeId(paused));
+    cluster.lab.pause(NodeId(paused));
+    cluster.advance(20_000);
+
+    cluster.lab.resume(NodeId(paused));
+    cluster.advance(10);
+    cluster.lab.lose(|_, _, _| false);
+    assert_that_an_absolute_expiry_is_accurate(cluster, paused);
+}
+
+#[test]
+fn keys_expire_after_all_nodes_were_paused_while_the_log_is_ahead() {
+    let mut cluster = TestCluster::new();
+    cluster.put_the_log_ahead();
+    cluster.write(1, lock());
+    for node in NODES {
+        cluster.lab.pause(NodeId(node));
+    }
+    cluster.advance(20_000);
+
+    for node in NODES {
+        cluster.lab.resume(NodeId(node));
+    }
+    assert_that_the_lock_lasts(&mut cluster, 1, 2_000);
+}
+
+#[test]
+pub(crate) fn an_idle_time_counts_although_the_clocks_are_set_back_after_it() {
+    let mut cluster = TestCluster::new();
+    cluster.write(1, Operation::Tick);
+    cluster.report_time();
+    cluster.advance(60_000);
+
+    cluster.wall_ms -= DAY_MS;
+    let follower = cluster.follower();
+    assert_eq!(cluster.write(follower, lock()), Reply::OK);
+    cluster.report_time();
+    assert_that_the_lock_lasts(&mut cluster, follower, 0);
 }
 
 #[test]
@@ -310,8 +439,8 @@ fn assert_that_an_absolute_expiry_is_accurate(mut cluster: TestCluster, node: u6
     let operations = vec![set("key", Expiry::Ends(End::AtMs(end)))];
     cluster.lab.submit(NodeId(node), Command::Write { at_ms: cluster.wall_ms, operations });
 
-    let leader = cluster.leader();
     cluster.advance(3_500);
+    let leader = cluster.leader();
     assert_eq!(cluster.read(leader, Query::DbSize), Reply::Integer(1));
     cluster.advance(1_000);
     assert_eq!(cluster.read(leader, Query::DbSize), Reply::Integer(0));

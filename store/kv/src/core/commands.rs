@@ -3,7 +3,7 @@
 use quorate_machine::{Input, OutboxOf, Tag, Time};
 use quorate_replica::Seen;
 
-use super::{Command, Core, Event, Failure, FreeSpace, Reads, Write, transact::Stamp};
+use super::{Command, Core, Event, Failure, FreeSpace, Reads, Write, expiry::Stamp};
 use crate::{
     operation::Operation,
     query::Query,
@@ -17,7 +17,7 @@ impl Core {
         match command {
             Command::Write { at_ms, operations } => self.write(now, tag, at_ms, operations, out),
             Command::Read { at_ms, queries } => {
-                let Stamp { log_ms, ahead_ms } = self.stamp(now, at_ms);
+                let Stamp { log_ms, ahead_ms, .. } = self.stamp(now, at_ms);
                 self.read(now, tag, Reads { at_ms, ahead_ms, log_ms: Some(log_ms), queries }, out);
             }
             Command::ReadAtLeast { at_ms, seen, queries } => {
@@ -69,7 +69,7 @@ impl Core {
         }
 
         for operation in &mut operations {
-            operation.shift_to_log_time(stamp.ahead_ms);
+            operation.shift_to_log_time(stamp.ahead_ms, stamp.extension_ms);
         }
         let command = self.write_command(stamp.log_ms, operations);
         self.submit(now, tag, command, out);

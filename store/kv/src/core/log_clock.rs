@@ -12,6 +12,9 @@ const LATE_MS_MAX: u64 = 1_000;
 const AGREEMENT_INTERVAL: Duration = Duration::from_millis(900);
 /// Their delays may differ by this much.
 const AGREEMENT_MS_MAX: u64 = 250;
+/// How far the clock may run beyond its confirmed time before it is in doubt. That is enough for the interval of an idle
+/// leader's ticks, and an ordinary election.
+const UNCONFIRMED_MS_MAX: u64 = 2_000;
 
 /// A reading of a clock, from which its later times can be extrapolated.
 #[derive(Clone, Copy, Debug)]
@@ -41,6 +44,8 @@ pub(super) struct LogClock {
     pub(super) reading: Option<Reading>,
     /// The log's time when this node last saw it advance.
     pub(super) advanced: Option<Reading>,
+    /// The latest time that is known to include no outage which other nodes have left out.
+    confirmed_ms: u64,
     /// The latest term whose entries `reading` follows.
     term: Term,
     /// By how much the last entry of that term was behind the extrapolated time when this node applied it.
@@ -57,8 +62,8 @@ impl LogClock {
     /// Records that the log's time has advanced.
     ///
     /// After an outage, the nodes that have restarted continue the log's time from where it stood. A node that has kept
-    /// running must set its clock back too, or its next write would expire their keys early. But entries also look late
-    /// if commits are slow, or if this node lags.
+    /// running must set its clock back too, or it would stay in doubt, and its expiries would be late. But entries also
+    /// look late if commits are slow, or if this node lags.
     ///
     /// An entry's *delay* is how far its time is behind this clock. The clock goes back only in a new term, and only
     /// if the delay has grown and then stays the same. Suppose, as the tests below do, that two entries are applied when
@@ -74,6 +79,8 @@ impl LogClock {
     /// Any delay of the old term's last entry still counts as lag, so the clock goes back by that much less.
     pub(super) fn observe(&mut self, entry: Reading, term: Term) {
         self.advanced = Some(entry);
+        self.confirmed_ms = entry.ms;
+
         let expected_ms = self.reading.map_or(0, |reading| reading.extrapolate(entry.at));
         let delay_ms = expected_ms.saturating_sub(entry.ms);
 
@@ -91,6 +98,23 @@ impl LogClock {
 
         self.term = term;
         self.late = None;
+    }
+
+    /// Confirms the time that the clock shows now.
+    pub(super) fn confirm(&mut self, now: Time) {
+        self.confirmed_ms = self.reading.map_or(0, |reading| reading.extrapolate(now));
+    }
+
+    /// The confirmed time, if the clock has run so far beyond it that it may have counted an outage.
+    pub(super) fn time_if_in_doubt(&self, now: Time) -> Option<u64> {
+        let unconfirmed_ms = self.reading?.extrapolate(now).saturating_sub(self.confirmed_ms);
+        (unconfirmed_ms > UNCONFIRMED_MS_MAX).then_some(self.confirmed_ms)
+    }
+
+    /// Continues from the confirmed time, as a node does after a restart.
+    pub(super) fn leave_out_outage(&mut self, now: Time) {
+        self.reading = Some(Reading { at: now, ms: self.confirmed_ms });
+        self.delay_ms = 0;
     }
 
     /// Notes a late entry. Returns whether one that was applied a while ago was as late, which is not so during a catch-up.
