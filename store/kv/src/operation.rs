@@ -199,7 +199,9 @@ impl Operation {
 
     /// Converts a client's absolute time to log time, which is ahead of the wall clock by `ahead_ms`, or extends a TTL.
     pub(crate) const fn shift_to_log_time(&mut self, ahead_ms: u64, extension_ms: u64) {
-        let (Self::Expire { end, .. } | Self::Set(Set { expiry: Expiry::Ends(end), .. })) = self else { return };
+        let (Self::Expire { end, .. } | Self::Set(Set { expiry: Expiry::Ends(end), .. })) = self else {
+            return;
+        };
         match end {
             End::AtMs(at) => *at = at.saturating_add_unsigned(ahead_ms),
             End::AfterMs(ttl_ms @ 1..) => *ttl_ms = ttl_ms.saturating_add_unsigned(extension_ms),

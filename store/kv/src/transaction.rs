@@ -11,6 +11,10 @@ pub struct Transaction {
     pub unchanged: Vec<(Bytes, Version)>,
     /// The steps, in order.
     pub steps: Vec<Step>,
+    /// The store's [last batch](crate::Store::batch) when the first missing key was watched. Nothing is done if a missing
+    /// key [has appeared](crate::Store::has_appeared) since. A log entry has it after the other fields.
+    #[serde(skip)]
+    pub missing_since: Option<u64>,
 }
 
 /// A step of a [`Transaction`].
@@ -38,8 +42,11 @@ impl Transaction {
     /// An upper bound of the encoded size, in bytes.
     pub fn bytes_bound(&self) -> usize {
         const LENGTHS_BYTES: usize = 10;
+        const BATCH_BYTES: usize = 10;
+
+        let fixed = if self.missing_since.is_some() { LENGTHS_BYTES + BATCH_BYTES } else { LENGTHS_BYTES };
         let unchanged: usize = self.unchanged.iter().map(|(key, _)| Version::bytes_bound(key)).sum();
-        LENGTHS_BYTES + unchanged + self.steps.iter().map(Step::bytes_bound).sum::<usize>()
+        fixed + unchanged + self.steps.iter().map(Step::bytes_bound).sum::<usize>()
     }
 }
 

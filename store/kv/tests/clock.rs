@@ -79,7 +79,7 @@ impl TestCluster {
     /// Executes a transaction on a follower, and returns the replies to its steps.
     fn transact(&mut self, writes: Vec<Operation>) -> Reply {
         let steps = writes.into_iter().map(Step::Write).collect();
-        let transaction = Transaction { unchanged: Vec::new(), steps };
+        let transaction = Transaction { steps, ..Transaction::default() };
         let follower = self.follower();
         self.submit(follower, Command::Transact { at_ms: self.wall_ms, transaction }).remove(0)
     }
@@ -485,8 +485,9 @@ fn a_watched_key_that_had_expired_before_is_no_conflict() {
     cluster.write(node, Operation::Tick);
 
     let succeeds = (0..8).any(|_| {
-        let version = cluster.lab.node(NodeId(node)).unwrap().store().version(&"watched".into());
-        let transaction = Transaction { unchanged: vec![("watched".into(), version)], steps: Vec::new() };
+        let store = cluster.lab.node(NodeId(node)).unwrap().store();
+        let unchanged = vec![("watched".into(), store.version(&"watched".into()))];
+        let transaction = Transaction { unchanged, steps: Vec::new(), missing_since: Some(store.batch()) };
         cluster.submit(node, Command::Transact { at_ms: cluster.wall_ms, transaction }) != [Reply::Nil]
     });
     assert!(succeeds);

@@ -73,24 +73,41 @@ pub(crate) fn a_version_lasts_until_the_next_change_of_its_key() {
 pub(crate) fn a_write_is_noticed_while_its_expired_key_is_not_removed() {
     let mut store = Store::new();
     store.transact(1, u64::MAX, Transaction::default());
-    let before = store.batch();
+    let watch = |store: &Store| Transaction {
+        unchanged: vec![(KEY, store.version(&KEY))],
+        steps: Vec::new(),
+        missing_since: Some(store.batch()),
+    };
+    let before = watch(&store);
 
     let expiring = |key: Bytes, at_ms| {
         let expiry = Expiry::Ends(End::AtMs(at_ms));
         let value = "v".into();
         Operation::Set(Set { key, value, condition: Condition::Always, expiry, answer: SetAnswer::Status })
     };
-    for number in 0..1_000 {
-        apply(&mut store, 1, expiring(format!("key {number}").into(), 5));
+    // Each batch removes a thousand expired keys. These leave the version of the missing key as it is.
+    let keys = (0..).map(|number| Bytes::from(format!("key {number}")));
+    let others: Vec<_> = keys.filter(|key| !shares_version_while_missing(key)).take(3_000).collect();
+    for key in others {
+        apply(&mut store, 1, expiring(key, 5));
     }
     apply(&mut store, 1, expiring(KEY, 6));
-    let written = store.batch();
 
-    // This batch expires all keys, but removes only the others.
     apply(&mut store, 9, Operation::Tick);
-    assert_eq!(store.answer(&Query::Get { key: KEY }, 9), Reply::Nil);
-    assert!(store.is_written_after(&KEY, before));
-    assert!(!store.is_written_after(&KEY, written));
+    let after = watch(&store);
+    assert_eq!(after.unchanged, before.unchanged, "the version does not show the write");
+    assert_eq!(store.transact(9, u64::MAX, before), None);
+    assert_eq!(store.transact(9, u64::MAX, after), Some(Vec::new()));
+}
+
+/// Whether the removal of this key changes the version of [`KEY`] while that is missing.
+fn shares_version_while_missing(key: &Bytes) -> bool {
+    let mut store = Store::new();
+    store.transact(1, u64::MAX, Transaction::default());
+    let before = store.version(&KEY);
+    apply(&mut store, 1, Operation::Increment { key: key.clone(), by: 1 });
+    apply(&mut store, 1, Operation::GetDel { key: key.clone() });
+    store.version(&KEY) != before
 }
 
 #[test]
@@ -103,6 +120,7 @@ pub(crate) fn a_transaction_that_depends_on_an_older_version_does_nothing() {
     let expecting = |version| Transaction {
         unchanged: vec![("missing".into(), old), (KEY, version)],
         steps: vec![Step::Write(set("2", Condition::Always)), Step::Read(Query::DbSize)],
+        missing_since: None,
     };
     let get = Query::Get { key: KEY };
 

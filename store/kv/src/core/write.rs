@@ -24,22 +24,32 @@ pub struct Write {
 }
 
 const NAME: &str = "Write";
-const FIELDS: &[&str] = &["at_ms", "memory_bytes_max", "operations", "kind", "transaction"];
+const FIELDS: &[&str] = &["at_ms", "memory_bytes_max", "operations", "kind", "transaction", "missing_since"];
 /// Precedes a transaction. Later versions can append other things to an entry.
 const TRANSACTION: u8 = 1;
+/// Precedes a transaction that is followed by its [`missing_since`](Transaction::missing_since).
+const WITH_MISSING_KEYS: u8 = 2;
 
 impl Serialize for Write {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let Self { at_ms, memory_bytes_max, operations, transaction } = self;
-        // The last two fields exist only in a transaction.
-        let length = if transaction.is_some() { FIELDS.len() } else { FIELDS.len() - 2 };
+        let length = match transaction {
+            None => FIELDS.len() - 3,
+            Some(Transaction { missing_since: None, .. }) => FIELDS.len() - 1,
+            Some(_) => FIELDS.len(),
+        };
+
         let mut fields = serializer.serialize_struct(NAME, length)?;
         fields.serialize_field("at_ms", at_ms)?;
         fields.serialize_field("memory_bytes_max", memory_bytes_max)?;
         fields.serialize_field("operations", operations)?;
         if let Some(transaction) = transaction {
-            fields.serialize_field("kind", &TRANSACTION)?;
+            let kind = if transaction.missing_since.is_some() { WITH_MISSING_KEYS } else { TRANSACTION };
+            fields.serialize_field("kind", &kind)?;
             fields.serialize_field("transaction", transaction)?;
+            if let Some(batch) = &transaction.missing_since {
+                fields.serialize_field("missing_since", batch)?;
+            }
         }
         fields.end()
     }
@@ -70,6 +80,11 @@ impl<'de> Visitor<'de> for WriteVisitor {
         let transaction = match fields.next_element::<u8>() {
             Err(_) | Ok(None) => None,
             Ok(Some(TRANSACTION)) => Some(fields.next_element()?.ok_or_else(missing)?),
+            Ok(Some(WITH_MISSING_KEYS)) => {
+                let transaction = fields.next_element()?.ok_or_else(missing)?;
+                let batch = fields.next_element()?.ok_or_else(missing)?;
+                Some(Transaction { missing_since: Some(batch), ..transaction })
+            }
             Ok(Some(_)) => return Err(A::Error::custom("the entry is of a newer version")),
         };
         Ok(Write { at_ms, memory_bytes_max, operations, transaction })
@@ -101,12 +116,15 @@ mod tests {
         let transaction = Transaction {
             unchanged: vec![(key.clone(), Version { exists: true, batch: 300 })],
             steps: vec![Step::Write(Operation::Persist { key }), Step::Read(Query::DbSize)],
+            missing_since: None,
         };
+        let with_missing_keys = Transaction { missing_since: Some(300), ..Transaction::default() };
 
-        let golden: [(_, &[u8]); 3] = [
+        let golden: [(_, &[u8]); 4] = [
             (write(None), &[3, 4, 1, 8]),
             (write(Some(Transaction::default())), &[3, 4, 0, 1, 0, 0]),
             (write(Some(transaction)), &[3, 4, 0, 1, 1, 1, b'k', 1, 0xac, 2, 2, 0, 7, 1, b'k', 1, 8]),
+            (write(Some(with_missing_keys)), &[3, 4, 0, 2, 0, 0, 0xac, 2]),
         ];
 
         for (write, bytes) in golden {
@@ -122,6 +140,6 @@ mod tests {
             );
         }
 
-        assert_eq!(read(&[3, 4, 0, 2, 0, 0]), None, "something newer than a transaction");
+        assert_eq!(read(&[3, 4, 0, 3, 0, 0]), None, "something newer than a transaction");
     }
 }

@@ -1,15 +1,13 @@
 //! Plans how a transaction runs. It is a single submission to the core, so that nothing comes between its
 //! commands.
 
-use bytes::Bytes;
-
 use super::pipeline::Group;
 use crate::{
     command::{Local, Request},
     operation::Operation,
     query::Query,
     reply::Reply,
-    transaction::{Step, Transaction, Version},
+    transaction::{Step, Transaction},
 };
 
 /// The commands do not fit into one log entry.
@@ -51,14 +49,14 @@ impl Plan {
     /// first one adds a version to every key of a snapshot. So reads become operations where they can.
     pub(super) fn new(
         requests: Vec<Request>,
-        watched: Vec<(Bytes, Version)>,
+        watched: Transaction,
         batch_bytes_max: usize,
     ) -> Result<Self, TooLong> {
         let has_writes = requests.iter().any(|request| matches!(request, Request::Write(_)));
         let reads_more_than_values =
             |request: &Request| matches!(request, Request::Read(query) if !is_answered_by_values(query));
         let needs_transaction =
-            !watched.is_empty() || (has_writes && requests.iter().any(reads_more_than_values));
+            !watched.unchanged.is_empty() || (has_writes && requests.iter().any(reads_more_than_values));
 
         // Each plan comes with the size of its log entry.
         let (plan, bytes) = if needs_transaction {
@@ -71,7 +69,7 @@ impl Plan {
         if bytes > batch_bytes_max { Err(TooLong) } else { Ok(plan) }
     }
 
-    fn transaction(requests: Vec<Request>, unchanged: Vec<(Bytes, Version)>) -> (Self, usize) {
+    fn transaction(requests: Vec<Request>, watched: Transaction) -> (Self, usize) {
         let mut steps = Vec::new();
         let mut sources = Vec::new();
         for request in requests {
@@ -88,7 +86,7 @@ impl Plan {
             sources.push(Source::Core);
         }
 
-        let transaction = Transaction { unchanged, steps };
+        let transaction = Transaction { steps, ..watched };
         let bytes = transaction.bytes_bound();
         (Self { submission: Submission::Transaction(transaction), sources }, bytes)
     }

@@ -1,13 +1,13 @@
 //! Key versions, for optimistic transactions.
 //!
 //! The version of an existing key is the number of the batch that last changed it. The store starts to count
-//! batches at its first [`Transaction`](crate::Transaction). Until then its snapshots contain no batch
+//! batches at its first [`Transaction`]. Until then its snapshots contain no batch
 //! numbers. Stored logs and snapshots have this form, and the versions in their transactions depend on it.
 
 use bytes::Bytes;
 
 use super::{Slot, Store};
-use crate::transaction::Version;
+use crate::transaction::{Transaction, Version};
 
 /// The number of groups into which keys are hashed. The keys of a group share one version while they are
 /// missing.
@@ -81,13 +81,15 @@ impl Store {
         self.versions.batch
     }
 
-    /// Whether a key is stored, and was written after this batch. If it has expired but is not removed yet, its
-    /// [version](Self::version) does not show that write. That cannot change, because stored logs depend on it.
-    pub fn is_written_after(&self, key: &Bytes, batch: u64) -> bool {
-        self.items.get(&Slot::of(key)).is_some_and(|item| item.batch > batch)
+    /// Whether a watched key that was missing is stored now, and was written after `missing_since`. If it has expired but
+    /// is not removed yet, its [version](Self::version) does not show that write, and stored logs depend on that.
+    pub fn has_appeared(&self, transaction: &Transaction) -> bool {
+        let Some(batch) = transaction.missing_since else { return false };
+        let mut missing = transaction.unchanged.iter().filter(|(_, version)| !version.exists);
+        missing.any(|(key, _)| self.items.get(&Slot::of(key)).is_some_and(|item| item.batch > batch))
     }
 
-    /// Whether the store counts changes, which it does from the first [`Transaction`](crate::Transaction) on.
+    /// Whether the store counts changes, which it does from the first [`Transaction`] on.
     pub const fn counts_changes(&self) -> bool {
         self.versions.are_counted()
     }
