@@ -376,7 +376,7 @@ pub(crate) fn a_leader_that_was_paused_and_replaced_shortens_no_expiry() {
     cluster.lab.resume(NodeId(paused));
     cluster.advance(10);
     cluster.lab.lose(|_, _, _| false);
-    assert_that_an_absolute_expiry_is_accurate(cluster, paused);
+    assert_that_an_absolute_expiry_is_not_early(cluster, paused, 0);
 }
 
 #[test]
@@ -434,7 +434,7 @@ fn with_a_lagging_follower() -> (TestCluster, u64) {
     (cluster, follower)
 }
 
-fn assert_that_an_absolute_expiry_is_accurate(mut cluster: TestCluster, node: u64) {
+fn assert_that_an_absolute_expiry_is_not_early(mut cluster: TestCluster, node: u64, late_ms_max: u64) {
     let end = i64::try_from(cluster.wall_ms).unwrap() + 4_000;
     let operations = vec![set("key", Expiry::Ends(End::AtMs(end)))];
     cluster.lab.submit(NodeId(node), Command::Write { at_ms: cluster.wall_ms, operations });
@@ -442,14 +442,14 @@ fn assert_that_an_absolute_expiry_is_accurate(mut cluster: TestCluster, node: u6
     cluster.advance(3_500);
     let leader = cluster.leader();
     assert_eq!(cluster.read(leader, Query::DbSize), Reply::Integer(1));
-    cluster.advance(1_000);
+    cluster.advance(1_000 + late_ms_max);
     assert_eq!(cluster.read(leader, Query::DbSize), Reply::Integer(0));
 }
 
 #[test]
 pub(crate) fn a_lagging_follower_shortens_no_expiry_while_the_log_is_ahead() {
     let (cluster, follower) = with_a_lagging_follower();
-    assert_that_an_absolute_expiry_is_accurate(cluster, follower);
+    assert_that_an_absolute_expiry_is_not_early(cluster, follower, 0);
 }
 
 #[test]
@@ -466,8 +466,9 @@ pub(crate) fn a_lagging_follower_shortens_no_expiry_after_an_election() {
     cluster.lab.lose(|_, _, _| false);
     cluster.advance(15_000);
 
+    // The follower cannot tell exactly how much of its delay is the outage, which the others have left out.
     assert!(term(&cluster) > before);
-    assert_that_an_absolute_expiry_is_accurate(cluster, follower);
+    assert_that_an_absolute_expiry_is_not_early(cluster, follower, 3_000);
 }
 
 #[test]
