@@ -1,5 +1,7 @@
 //! `quorate cluster`: a local cluster, with one process per node.
 
+mod restore;
+
 use std::{collections::BTreeMap, fs, io, path::PathBuf, process::ExitCode, time::Duration};
 
 use clap::Args;
@@ -21,6 +23,7 @@ Examples:
   quorate cluster                                  three nodes, clients at 7001, 7002 and 7003
   quorate cluster --nodes 5 --port 8001            five nodes, clients at 8001 to 8005
   quorate cluster --data ../elsewhere              another data directory
+  quorate cluster --data new --restore FILE        a new cluster with the keys of a dump
 
 Nodes listen on loopback. Client ports start at --port, peer ports 100 higher, and metrics ports 200 \
 higher. If the data directory has no nodes yet, this creates a new cluster. Data is kept, so the same command \
@@ -40,6 +43,9 @@ pub(crate) struct Options {
     /// Client port of the first node; the other nodes use the following ports
     #[arg(long, value_name = "PORT", default_value_t = 7001, value_parser = clap::value_parser!(u16).range(1..=65_000))]
     port: u16,
+    /// Create the cluster from this dump, or - for standard input; the data directory must have no nodes yet
+    #[arg(long, value_name = "FILE")]
+    restore: Option<PathBuf>,
 }
 
 /// The longest time for all nodes to start, and to stop.
@@ -51,6 +57,11 @@ const FIRST_START: &str = "FIRST-START";
 
 pub(crate) async fn run(options: Options) -> Result<ExitCode, Problem> {
     let layout = Layout { nodes: options.nodes, port: options.port, data: options.data };
+    match &options.restore {
+        Some(file) => restore::all(&layout, file)?,
+        None => restore::check_complete(&layout)?,
+    }
+
     let found = process::nodes_in(&layout.data);
     let is_first_start = is_first_start(&layout, &found);
     if !is_first_start {

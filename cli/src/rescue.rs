@@ -15,14 +15,13 @@ use crate::{
 const EXAMPLES: &str = "\
 Example, after two of three nodes were lost permanently:
   quorate rescue quorate-data/n1 n1.quorate          the surviving node's data directory, and the dump
-  quorate cluster --data new-data                    a new, empty cluster
-  quorate restore n1.quorate
+  quorate cluster --data new --restore n1.quorate    a new cluster with that data
 
 Use this only if a majority of the nodes can never come back. Stop the node first. If several nodes \
 survive, rescue all of them, and restore the dump with the highest term and, within that term, the most \
 entries. That is only the best guess: a node with a lower term can have acknowledged writes that it lacks, \
-so keep all dumps. The new cluster needs empty data directories and `quorate init`. It gets an id of its own, so \
-an old node that is started by mistake cannot take part in it.
+so keep all dumps. Start each node of the new cluster with an empty data directory, `--restore` and another `--cluster-id`, so \
+that an old node that is started by mistake cannot take part in it.
 
 The data directory is only read, so its disk may be full or read-only, and the dump must go elsewhere. A torn or corrupt end of \
 the write-ahead log is left out, with a warning. So is the last of several segments if it is missing.";

@@ -25,17 +25,23 @@ use crate::{
     platform::{notify, raise_open_files_limit},
     problem::Problem,
     process::{READY, ROLE},
+    restore,
     signals::Signals,
     terminal,
 };
 
-pub(crate) use self::options::Options;
+pub(crate) use self::options::{DEFAULT_CLUSTER_ID, Options};
 
 pub(crate) async fn run(options: Options) -> Result<ExitCode, Problem> {
     log_to_stderr(&options.log)?;
+    let (network, config) = options.config()?;
+    // Signals are not caught yet, so that they interrupt this.
+    if let Some(file) = &options.restore {
+        restore::write(&restore::read(file)?, &config)?;
+    }
+
     let mut signals = Signals::catch()?;
     raise_open_files_limit();
-    let (network, config) = options.config()?;
     let mut node =
         Node::start_on(network, config).await.map_err(|error| explain::start_error(&error, &options))?;
     tokio::spawn(release_free_memory());

@@ -302,6 +302,11 @@ impl Nodes {
         self.restart_with(id, |arguments| quorate(arguments));
     }
 
+    /// Starts a node with `--restore`.
+    pub fn start_from(&mut self, id: u16, dump: &str) {
+        self.restart_with(id, |arguments| quorate(&[arguments, &["--restore", dump]].concat()));
+    }
+
     /// Starts a node with the command that `make_command` builds from the node's arguments.
     pub fn restart_with(&mut self, id: u16, make_command: impl FnOnce(&[&str]) -> Command) {
         let arguments = self.arguments(id);

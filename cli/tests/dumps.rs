@@ -1,34 +1,106 @@
-//! `quorate dump`, `restore` and `rescue`.
+//! `quorate dump`, `--restore` and `quorate rescue`.
 
 use std::{fs, path::Path};
 
 use crate::{
-    common::{Nodes, assert_contains, content, free_ports, output, stderr, stdout},
+    common::{
+        Files, Nodes, Process, assert_contains, content, eventually, free_ports, output, output_of, quorate,
+        serve_single, stderr, stdout, success,
+    },
     exit_code::FAILURE,
 };
 
-#[test]
-fn a_dump_is_restored_into_an_empty_store_only() {
+/// Dumps a store whose key `a` has this value. Its other keys are longer than a chunk of a snapshot.
+fn dump_with(files: &Files, value: &str) -> String {
     let nodes = Nodes::start(1);
-    let file = nodes.folder.path().join("store.quorate");
-    let file = file.to_str().unwrap();
-    let address = nodes.address(1);
-    let run = |command: &str| output(&[command, file, "--client", &address]);
-    let long = "x".repeat(100_000);
-    assert_eq!(nodes.client(1).call(&["MSET", "a", "1", "b", &long]).as_deref(), Some("OK"));
+    let long = "x".repeat(600_000);
+    for (key, value) in [("a", value), ("b", &long), ("c", &long)] {
+        assert_eq!(nodes.client(1).call(&["SET", key, value]).as_deref(), Some("OK"));
+    }
 
-    let dumped = run("dump");
-    assert!(stdout(&dumped).starts_with("2 keys"), "{}{}", stdout(&dumped), stderr(&dumped));
+    let file = files.name(value);
+    let dumped = success("dump", &[&file, "--client", &nodes.address(1)]);
+    assert!(dumped.starts_with("3 keys"), "{dumped}");
+    file
+}
 
-    let not_empty = run("restore");
-    assert_eq!(not_empty.status.code(), Some(FAILURE));
-    assert_contains(&stderr(&not_empty), "the store holds 2 keys");
-    assert_contains(&stderr(&not_empty), &format!("`quorate dump NEW-FILE --client {address}`"));
-    assert!(!stderr(&not_empty).contains("FLUSH"), "{}", stderr(&not_empty));
+#[track_caller]
+fn assert_value(nodes: &Nodes, id: u16, expected: &str) {
+    eventually("the value", || nodes.client(id).call(&["GET", "a"]).filter(|value| value == expected));
+}
 
-    assert_eq!(nodes.client(1).call(&["FLUSHALL"]).as_deref(), Some("OK"));
-    assert!(run("restore").status.success());
-    assert_eq!(nodes.client(1).call(&["GET", "b"]), Some(long));
+#[test]
+fn a_dump_is_restored_at_the_first_start_only() {
+    let files = Files::new();
+    let file = dump_with(&files, "dumped");
+    let mut nodes = Nodes::new(3, &[]);
+    for id in nodes.ids() {
+        nodes.start_from(id, &file);
+    }
+    assert_value(&nodes, 3, "dumped");
+    assert_eq!(nodes.client(3).call(&["STRLEN", "c"]).as_deref(), Some("600000"));
+
+    eventually("a write", || nodes.client(1).call(&["SET", "a", "later"]).filter(|reply| reply == "OK"));
+    nodes.kill(1);
+    let before = content(&nodes.data(1));
+    let repeated = output(&[nodes.arguments(1), vec!["--restore".to_owned(), file]].concat());
+    assert_eq!(repeated.status.code(), Some(FAILURE));
+    assert_contains(&stderr(&repeated), "--restore is only for the first start");
+    assert!(content(&nodes.data(1)) == before, "the data directory has changed");
+
+    nodes.restart(1);
+    assert_value(&nodes, 1, "later");
+}
+
+#[test]
+fn a_node_with_another_dump_or_none_serves_nothing_until_its_disk_is_replaced() {
+    let files = Files::new();
+    let chosen = dump_with(&files, "chosen");
+    let other = dump_with(&files, "other");
+    let mut nodes = Nodes::new(3, &[]);
+    nodes.start_from(1, &chosen);
+    nodes.start_from(2, &chosen);
+    assert_value(&nodes, 1, "chosen");
+
+    nodes.start_from(3, &other);
+    nodes.running(3).wait_for("another cluster");
+    nodes.kill(3);
+    fs::remove_dir_all(nodes.data(3)).unwrap();
+
+    nodes.restart(3);
+    assert_eq!(output(&["init", "--client", &nodes.address(3)]).status.code(), Some(FAILURE));
+    nodes.replace_disk(3);
+    assert_value(&nodes, 3, "chosen");
+}
+
+#[test]
+fn a_local_cluster_is_restored_on_all_nodes_or_does_not_start() {
+    let files = Files::new();
+    let file = dump_with(&files, "dumped");
+    let port = free_ports(3).to_string();
+    let cluster = |more: &[&str]| {
+        quorate(&[&["cluster", "--port", &port, "--data", &files.name("data")], more].concat())
+    };
+
+    // This file makes the restore fail after the first node.
+    fs::create_dir(files.path("data")).unwrap();
+    files.write("data/RESTORING", "");
+    files.write("data/n2", "");
+    assert_eq!(output_of(cluster(&["--restore", &file])).status.code(), Some(FAILURE));
+    fs::remove_file(files.path("data/n2")).unwrap();
+    assert_contains(&stderr(&output_of(cluster(&[]))), "holds an incomplete restore");
+
+    let running = Process::start(cluster(&["--restore", &file]));
+    running.wait_for("is the leader");
+    eventually("the value", || {
+        stdout(&output(&["client", "--client", &port, "GET", "a"])).contains("dumped").then_some(())
+    });
+    assert_contains(&stderr(&output_of(cluster(&["--restore", &file]))), "holds a cluster already");
+}
+
+#[test]
+fn the_former_command_names_its_replacement() {
+    assert_contains(&stderr(&output(&["restore", "store.quorate"])), "`quorate serve --restore FILE`");
 }
 
 /// The second and the third node are lost permanently.
@@ -52,9 +124,9 @@ fn the_data_of_one_surviving_node_is_rescued_into_a_new_cluster() {
     let rescued = output(&["rescue", data, file]);
     assert!(stdout(&rescued).starts_with("1 key"), "{}{}", stdout(&rescued), stderr(&rescued));
 
-    let new = Nodes::start(1);
-    assert!(output(&["restore", file, "--client", &new.address(1)]).status.success());
-    assert_eq!(new.client(1).call(&["GET", "a"]).as_deref(), Some("1"));
+    let mut new = Nodes::new(1, &[]);
+    new.start_from(1, file);
+    assert_value(&new, 1, "1");
 
     let missing = output(&["rescue", nodes.folder.path().join("n9").to_str().unwrap(), file]);
     assert_contains(&stderr(&missing), "not the data directory of a node");
@@ -72,9 +144,10 @@ fn a_file_of_another_format_is_named_and_not_called_corrupt() {
         (b"SET a 1\n", "not a complete quorate dump"),
     ] {
         fs::write(&file, [start, &[b'x'; 100]].concat()).unwrap();
-        // The file is checked before a connection is made.
-        let rejected = output(&["restore", file.to_str().unwrap(), "--client", &free_ports(1).to_string()]);
-        assert!(stderr(&rejected).contains(description), "{description}: {}", stderr(&rejected));
+        let data = folder.path().join("data");
+        let rejected = output_of(serve_single(&data, free_ports(1), &["--restore", file.to_str().unwrap()]));
+        assert_contains(&stderr(&rejected), description);
+        assert!(!data.exists(), "{description}");
     }
 }
 

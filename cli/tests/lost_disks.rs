@@ -20,7 +20,7 @@ use quorate_sim::depth::is_full;
 use self::load::check_under_load;
 use crate::{
     common::{
-        Client, METRICS_PORT_OFFSET, Nodes, Process, assert_contains, eventually, http_get, init, output,
+        Client, METRICS_PORT_OFFSET, Nodes, Process, assert_contains, eventually, http_get, output,
         output_of, quorate, stderr, stdout, success,
     },
     exit_code::FAILURE,
@@ -270,10 +270,9 @@ fn a_survivor_that_is_started_by_mistake_takes_no_part_in_the_cluster_of_its_res
     let dump = dump.to_str().unwrap();
     success("rescue", &[survivor.to_str().unwrap(), dump]);
     for id in nodes.ids() {
-        nodes.restart(id);
+        nodes.start_from(id, dump);
     }
-    init(nodes.port);
-    success("restore", &[dump, "--client", &nodes.address(1)]);
+    nodes.leader();
 
     restart_with_directory(&mut nodes, 3, survivor);
     nodes.running(3).wait_for("this node has no leader, and these peers belong to another cluster");

@@ -444,9 +444,8 @@ fn a_node_without_its_initial_members_does_not_start_alone_and_is_rescued() {
     let dump = cluster.folder.path().join("n1.quorate");
     let dump = dump.to_str().unwrap();
     success("rescue", &[data.to_str().unwrap(), dump]);
-    cluster.start_member(2, &[2]);
-    init(cluster.client(2));
-    success("restore", &[dump, "--client", &cluster.client(2).to_string()]);
+    let restored = Process::start(cluster.serve(2, &[2], &["--restore", dump]));
+    restored.wait_for("role=leader");
     assert_eq!(Client::open(cluster.client(2)).unwrap().call(&["GET", "a"]).as_deref(), Some("kept"));
 }
 

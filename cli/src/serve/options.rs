@@ -34,6 +34,8 @@ A fourth node for the first cluster. The second command adds it, and waits until
   quorate serve --id 4 --data n4 --client 7004 --peer 4=7104 --peer 1=7101 --peer 2=7102 --peer 3=7103 --join
   quorate member add 4 7104";
 
+pub(crate) const DEFAULT_CLUSTER_ID: &str = "quorate";
+
 /// Run one node in this process
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
@@ -55,11 +57,15 @@ pub(crate) struct Options {
     /// `quorate member add` or `replace`
     #[arg(long)]
     pub(crate) join: bool,
+    /// Fill the empty data directory from this dump, or - for standard input. Only for the first start of a new cluster, on
+    /// each of its nodes, and instead of `quorate init`
+    #[arg(long, value_name = "FILE", conflicts_with = "join")]
+    pub(crate) restore: Option<PathBuf>,
     /// Address for Prometheus metrics (/metrics) and health checks (/ready, /health)
     #[arg(long, value_name = "ADDRESS", value_parser = units::listen_address)]
     pub(crate) metrics: Option<SocketAddr>,
     /// Cluster name; nodes of other clusters are rejected
-    #[arg(long, value_name = "NAME", default_value = "quorate")]
+    #[arg(long, value_name = "NAME", default_value = DEFAULT_CLUSTER_ID)]
     pub(crate) cluster_id: String,
     /// Log level on standard error: error, warn, info, debug, or per crate, like `warn,quorate_host=debug`
     #[arg(long, value_name = "FILTER", default_value = "warn")]

@@ -94,10 +94,14 @@ fn standard_output_gets_the_dump_alone_and_standard_input_restores_it() {
         assert!(stderr(&result).starts_with("1 keys"), "{name}: {}", stderr(&result));
     }
 
-    assert_eq!(nodes.client(1).call(&["FLUSHALL"]).as_deref(), Some("OK"));
-    let restored = call(["restore", "-"]).stdin(File::open(&redirected).unwrap()).output().unwrap();
-    assert!(restored.status.success(), "{}", stderr(&restored));
-    assert_eq!(nodes.client(1).call(&["GET", "a"]).as_deref(), Some("1"));
+    let mut restored = Nodes::new(1, &[]);
+    restored.restart_with(1, |arguments| {
+        let mut command = quorate(&[arguments, &["--restore", "-"]].concat());
+        command.stdin(File::open(&redirected).unwrap());
+        command
+    });
+    restored.leader();
+    assert_eq!(restored.client(1).call(&["GET", "a"]).as_deref(), Some("1"));
 }
 
 #[test]

@@ -22,6 +22,7 @@ mod platform;
 mod query;
 mod reply;
 pub mod rescue;
+pub mod restore;
 pub mod server;
 mod store;
 mod transaction;

@@ -46,6 +46,9 @@ pub enum RescueError {
     /// The directory is empty, or does not exist.
     #[error("this is not the data directory of a node")]
     NoNode,
+    /// A restore into the directory has not finished, so it may lack the data.
+    #[error("this data directory holds an incomplete restore")]
+    RestoreInterrupted,
     /// The log cannot be read.
     #[error(transparent)]
     Open(#[from] OpenError<quorate_raft::RecoverError>),
@@ -73,6 +76,10 @@ pub enum RescueError {
 /// # Errors
 /// [`RescueError`]. Corruption before the tail of the WAL is an error that names the file and the byte.
 pub fn rescue(data: &Path, file: &Path) -> Result<Rescued, RescueError> {
+    if quorate_journal::restore::is_interrupted(data) {
+        return Err(RescueError::RestoreInterrupted);
+    }
+
     let folder = ReadOnlyFolder::open(data)?.ok_or(RescueError::NoNode)?;
     let unreadable = |source| FolderError::Unwritable { path: data.to_owned(), source };
     if output::would_change(file, data).map_err(unreadable)? {

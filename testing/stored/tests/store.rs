@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, path::Path};
 
 use quorate_host::{FolderError, Identity, OpenError};
-use quorate_kv::{Node, NodeConfig, dump, node::StartError, rescue::rescue};
+use quorate_kv::{Node, NodeConfig, dump::Dump, node::StartError, rescue::rescue, restore::restore};
 use quorate_machine::NodeId;
 use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _},
@@ -23,11 +23,19 @@ const KEPT: [(&str, &str); 7] = [
     ("GET last", "$5\r\nafter\r\n"),
 ];
 
-async fn start(data: &Path, id: u64) -> Node {
+fn config(data: &Path, id: u64) -> NodeConfig {
     let identity = Identity { cluster: "quorate".into(), node: NodeId(id) };
     let nodes = BTreeMap::from([(NodeId(id), any_port())]);
-    let config = NodeConfig::new(identity, data.join(id.to_string()), any_port(), nodes);
-    Node::start(config.unwrap()).await.unwrap()
+    NodeConfig::new(identity, data.join(id.to_string()), any_port(), nodes).unwrap()
+}
+
+async fn start(data: &Path, id: u64) -> Node {
+    Node::start(config(data, id)).await.unwrap()
+}
+
+async fn start_from(file: &Path, data: &Path) -> Node {
+    restore(&Dump::read(file).unwrap(), &config(data, 1)).unwrap();
+    start(data, 1).await
 }
 
 /// Sends these requests to a node, and expects these replies.
@@ -144,9 +152,7 @@ async fn a_dump_is_restored() {
 
 async fn assert_dump_is_restored(stored: &str) {
     let data = tempfile::tempdir().unwrap();
-    let node = start(data.path(), 1).await;
-    node.new_cluster().await.unwrap();
-    soon(dump::restore(node.client_address(), &path_of(stored))).await.unwrap();
+    let node = start_from(&path_of(stored), data.path()).await;
     assert_replies(&node, &KEPT).await;
     assert_replies(&node, &KEPT_BY_1BE35DC3).await;
     soon(node.stop()).await.unwrap();
@@ -169,9 +175,7 @@ async fn assert_conflict_is_rescued(stored: &str) {
 
     let file = data.path().join("rescued.dump");
     rescue(&directory, &file).unwrap();
-    let node = start(data.path(), 1).await;
-    node.new_cluster().await.unwrap();
-    soon(dump::restore(node.client_address(), &file)).await.unwrap();
+    let node = start_from(&file, data.path()).await;
     assert_replies(&node, &[("GET shared", "$6\r\nbefore\r\n"), ("GET unique", "$4\r\nkept\r\n")]).await;
     soon(node.stop()).await.unwrap();
 }

@@ -1,6 +1,14 @@
 //! Restarts, dumps and restores.
 
-use quorate_kv::{Network, Node, dump};
+use std::{fs, path::Path};
+
+use quorate_kv::{
+    Network, Node,
+    dump::{self, Dump},
+    node::StartError,
+    rescue::{RescueError, rescue},
+    restore::{RestoreError, restore},
+};
 use quorate_tls::Client;
 use tokio::io::AsyncWriteExt as _;
 
@@ -75,30 +83,76 @@ async fn acknowledged_writes_survive_a_restart_and_a_dump_holds_them() {
     assert_eq!(dumped.keys, 3);
     assert_eq!(dumped.bytes, 6);
 
-    let occupied = dump::restore(node.client_address(), &file).await.unwrap_err();
-    assert!(matches!(occupied, dump::DumpError::NotEmpty { keys: 3 }), "{occupied}");
+    node.stop().await.unwrap();
 
-    expect(&mut client, b"FLUSHALL\r\n", b"+OK\r\n").await;
-    assert_eq!(dump::restore(node.client_address(), &file).await.unwrap(), dumped);
+    let dump = Dump::read(&file).unwrap();
+    assert_eq!(dump.summary(), dumped);
+    let used = restore(&dump, &config(&folder)).unwrap_err();
+    assert!(matches!(used, RestoreError::NotEmpty { .. }), "{used}");
 
-    expect(
-        &mut client,
-        b"MGET a b c\r\nEXPIRETIME b\r\n",
-        b"*3\r\n$1\r\n1\r\n$1\r\n2\r\n$1\r\nx\r\n:9999999999\r\n",
-    )
-    .await;
+    // The new store has smaller chunks, and less memory than the dump needs.
+    let new_folder = tempfile::tempdir().unwrap();
+    let mut new_config = config(&new_folder);
+    new_config.core.memory_bytes_max = 100;
+    new_config.core.raft.snapshot_part_bytes_max = 32;
+    restore(&dump, &new_config).unwrap();
 
-    let mut bytes = std::fs::read(&file).unwrap();
-    let middle = bytes.len() / 2;
-    bytes[middle] ^= 1;
-    std::fs::write(&file, &bytes).unwrap();
-    expect(&mut client, b"FLUSHALL\r\n", b"+OK\r\n").await;
-    assert!(dump::restore(node.client_address(), &file).await.is_err(), "a flipped bit goes unnoticed");
+    let node = Node::start(new_config).await.unwrap();
+    let replies = b"*3\r\n$1\r\n1\r\n$1\r\n2\r\n$1\r\nx\r\n:9999999999\r\n";
+    expect(&mut connect(&node).await, b"MGET a b c\r\nEXPIRETIME b\r\n", replies).await;
+    node.stop().await.unwrap();
+}
 
-    bytes[middle] ^= 1;
-    std::fs::write(&file, &bytes[..bytes.len() - 20]).unwrap();
-    assert!(dump::restore(node.client_address(), &file).await.is_err(), "a missing end goes unnoticed");
+/// Writes a dump with one key.
+async fn dump_of_one_key(file: &Path) {
+    let (node, _directory) = start(|_| {}).await;
+    expect(&mut connect(&node).await, b"SET a 1\r\n", b"+OK\r\n").await;
+    dump::dump(node.client_address(), file).await.unwrap();
+    node.stop().await.unwrap();
+}
 
-    expect(&mut client, b"DBSIZE\r\n", b":0\r\n").await;
+#[tokio::test]
+async fn a_corrupt_or_incomplete_dump_is_not_read() {
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("dump");
+    dump_of_one_key(&file).await;
+    let intact = fs::read(&file).unwrap();
+
+    for at in 0..intact.len() {
+        let mut corrupt = intact.clone();
+        corrupt[at] ^= 1;
+        fs::write(&file, corrupt).unwrap();
+        assert!(Dump::read(&file).is_err(), "a flipped bit in byte {at} goes unnoticed");
+
+        fs::write(&file, &intact[..at]).unwrap();
+        assert!(Dump::read(&file).is_err(), "the first {at} bytes are read as a dump");
+    }
+}
+
+#[tokio::test]
+pub(crate) async fn an_interrupted_restore_serves_nothing_and_can_be_repeated() {
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("dump");
+    dump_of_one_key(&file).await;
+    let dump = Dump::read(&file).unwrap();
+
+    let config = config(&folder);
+    assert!(quorate_journal::restore::begin::<RestoreError>(&config.data).unwrap());
+    let started = Node::start(config.clone()).await;
+    assert!(matches!(started, Err(StartError::RestoreInterrupted { .. })), "{started:?}");
+    let rescued = rescue(&config.data, &folder.path().join("rescued"));
+    assert!(matches!(rescued, Err(RescueError::RestoreInterrupted)), "{rescued:?}");
+
+    // The caller may not have learned that the first of these has finished.
+    restore(&dump, &config).unwrap();
+    restore(&dump, &config).unwrap();
+    let node = Node::start(config.clone()).await.unwrap();
+    expect(&mut connect(&node).await, b"INCR a\r\n", b":2\r\n").await;
+    node.stop().await.unwrap();
+
+    let repeated = restore(&dump, &config);
+    assert!(matches!(repeated, Err(RestoreError::NotEmpty { .. })), "{repeated:?}");
+    let node = Node::start(config).await.unwrap();
+    expect(&mut connect(&node).await, b"GET a\r\n", b"$1\r\n2\r\n").await;
     node.stop().await.unwrap();
 }
