@@ -76,6 +76,7 @@ class Store(Replicated):
         for node in NODES:
             for _ in range(CLIENTS_PER_NODE):
                 self.add_load(functools.partial(self.append_and_read, node))
+            self.add_load(functools.partial(self.watch_missing_key, node))
         self.wait_for_writes(NODES, 1_000)
 
     def append_and_read(self, node: int) -> None:
@@ -88,6 +89,15 @@ class Store(Replicated):
                 known = max(writes[-1].end for writes in self.acknowledged.values() if writes)
                 length = int(call("STRLEN words"))
                 assert length >= known, f"node {node} has read {length} bytes after {known} were acknowledged"
+
+    def watch_missing_key(self, node: int) -> None:
+        """A node of the last release would stop at the log entry that upgraded clusters use for this."""
+        with socket.create_connection(("127.0.0.1", self.client_ports[node]), timeout=30) as stream, stream.makefile("rb") as replies:
+            while not self.load_has_ended.wait(0.1):
+                stream.sendall(b"WATCH missing\r\nMULTI\r\nEXEC\r\n")
+                lines = [replies.readline() for _ in range(3)]
+                if lines != [b"+OK\r\n", b"+OK\r\n", b"*0\r\n"]:
+                    raise OSError(lines)
 
     def check_words(self) -> None:
         writes = list(itertools.chain(*self.acknowledged.values()))

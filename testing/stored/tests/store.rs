@@ -78,6 +78,12 @@ async fn a_store_with_transactions_keeps_its_keys() {
     assert_keys_are_kept("20e18b4/store", 1, &[("GET watched", "$1\r\n2\r\n")]).await;
 }
 
+/// The transaction in its log has the batch since which its watched key was missing.
+#[tokio::test]
+async fn a_store_that_has_watched_a_missing_key_keeps_its_keys() {
+    assert_keys_are_kept("a95672fe/store", 1, &[("GET watched", "$1\r\n2\r\n")]).await;
+}
+
 /// The cluster was bootstrapped with node 1. Only the stored membership change says that node 2 replaced it.
 #[tokio::test]
 async fn a_store_whose_members_have_changed_keeps_its_keys() {
