@@ -1,7 +1,7 @@
 //! A table of live backends for a load balancer. See the README of this crate.
 #![allow(clippy::print_stdout, reason = "it prints a table")]
 
-use std::{env, error::Error};
+use std::{env, error::Error, fs};
 
 use quorate_group::{Config, Event, Member};
 
@@ -13,7 +13,11 @@ async fn main() -> Result<(), Box<dyn Error>> {
         return Err("arguments: ID LISTEN_ADDRESS URL [SEED_ADDRESS]...".into());
     };
 
-    let config = Config::new(id.parse()?, listen, "a long random secret");
+    let secret = fs::read_to_string("group.secret").map_err(|error| format!("group.secret: {error}"))?;
+    let key = fs::read("group.key").map_err(|error| format!("group.key: {error}"))?;
+    let key = key.try_into().map_err(|_| "group.key must have 32 bytes")?;
+
+    let config = Config::new(id.parse()?, listen, secret.trim()).encrypt(key);
     let (member, mut events) = Member::start(config).await?;
     member.set("url", url.clone()).await?;
     member.join(seeds).await?;

@@ -21,7 +21,7 @@ pub struct Config {
     pub gossip: quorate_gossip::Config,
 }
 
-/// The settings for encryption. It is off by default.
+/// The settings for encryption. Only a member on loopback may do without a key.
 #[derive(Clone, Default)]
 pub(crate) struct Encryption {
     /// The key for sending and receiving.
@@ -36,7 +36,8 @@ impl Config {
     /// Configures member `id` of the group with this shared secret. The id must be unique in the group. The
     /// member listens on `listen`, a host and a port; if the port is 0, the operating system chooses one.
     ///
-    /// Anyone who knows or guesses the secret can join, so use a long random string.
+    /// Anyone who knows or guesses the secret can join, so use a long random string. Beyond loopback, the member
+    /// starts only if it [encrypts](Self::encrypt), and if the secret has at least 16 bytes.
     pub fn new(id: u64, listen: impl Into<String>, secret: impl Into<String>) -> Self {
         Self::from_builder(Builder::lan(NodeId(id), ""), listen, secret)
     }
@@ -65,7 +66,7 @@ impl Config {
     }
 
     /// Also accepts datagrams that are authenticated with this secret. The member still sends with the secret
-    /// passed to [`new`](Self::new).
+    /// passed to [`new`](Self::new). Beyond loopback, this one needs at least 16 bytes too.
     ///
     /// To rotate the secret without downtime, restart the members one by one in three rounds, and finish each
     /// round before the next:
@@ -88,8 +89,10 @@ impl Config {
     /// bytes, not a password. Members still need the same secret, but that is no protection if the key is
     /// weak or leaks. Datagrams grow by 24 bytes. The crate's `docs/guide.md` explains key rotation.
     ///
+    /// A member without a key neither listens on, advertises nor sends to an address beyond loopback.
+    ///
     /// To switch a running group to encryption, restart the members one by one in three rounds, and finish
-    /// each round before the next:
+    /// each round before the next. The first round still sends plaintext, so beyond loopback it needs version 0.1.13:
     ///
     /// ```
     /// # let config = || quorate_group::Config::new(1, "127.0.0.1:9301", "secret");

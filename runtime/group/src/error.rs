@@ -6,6 +6,8 @@ use std::{
 
 use quorate_gossip::{ConfigError, Refusal};
 
+use crate::protection::SECRET_BYTES_MIN;
+
 /// Why a member cannot start, or why a command had no effect.
 ///
 /// `{:?}` prints the message too, so that a `main` that returns this error prints a readable line.
@@ -55,6 +57,27 @@ pub enum Error {
     /// A secret is empty, which would let anyone join.
     #[error("the group's secret is empty")]
     NoSecret,
+    /// A member that does not [encrypt](crate::Config::encrypt) would listen on, advertise or send to an address
+    /// beyond loopback.
+    #[error(
+        "{address} is not a loopback address, so the group must be encrypted: call `Config::encrypt`, or set `key` in \
+         a file"
+    )]
+    #[non_exhaustive]
+    NoEncryption {
+        /// The address.
+        address: SocketAddr,
+    },
+    /// A member would use an address beyond loopback, and its secret, or one that it accepts, has fewer than 16 bytes.
+    #[error(
+        "{address} is not a loopback address, so each secret must have at least {SECRET_BYTES_MIN} bytes: create one \
+         with `openssl rand -hex 32`"
+    )]
+    #[non_exhaustive]
+    ShortSecret {
+        /// The address.
+        address: SocketAddr,
+    },
     /// `gossip.id` differs from the id that the [`Config`](crate::Config) was created with.
     #[error("`gossip.id` is {found}, but this is member {id}: change only the other fields of `gossip`")]
     #[non_exhaustive]

@@ -16,6 +16,7 @@ mod event;
 mod event_loop;
 mod member;
 mod platform;
+mod protection;
 mod transport;
 mod view;
 

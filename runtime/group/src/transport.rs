@@ -16,6 +16,7 @@ use crate::{
     address::look_up,
     datagram::{DATAGRAM_BYTES_MAX, DropReason, Keyring, OTHER_SECRET},
     platform,
+    protection::Protection,
     view::Datagrams,
 };
 
@@ -26,6 +27,7 @@ pub(crate) struct Transport {
     pub(crate) socket: UdpSocket,
     local: SocketAddr,
     keyring: Keyring,
+    protection: Protection,
     /// Reports each address that has another secret or key.
     mismatches: broadcast::Sender<SocketAddr>,
     buffer: Vec<u8>,
@@ -48,12 +50,14 @@ impl Transport {
         socket: UdpSocket,
         local: SocketAddr,
         keyring: Keyring,
+        protection: Protection,
         mismatches: broadcast::Sender<SocketAddr>,
     ) -> Self {
         Self {
             socket,
             local,
             keyring,
+            protection,
             mismatches,
             buffer: Vec::new(),
             datagrams: Datagrams::default(),
@@ -63,14 +67,21 @@ impl Transport {
 
     /// Sends without blocking, or drops the message.
     pub(crate) fn send(&mut self, message: &Message, to: SocketAddr) {
-        let destination = platform::destination(self.local, to);
-        let sealed = self.keyring.seal(message, &mut self.buffer);
-        match sealed.and_then(|datagram| self.socket.try_send_to(datagram, destination)) {
-            Ok(_) => self.datagrams.sent += 1,
+        match self.try_send(message, to) {
+            Ok(()) => self.datagrams.sent += 1,
             Err(error) => {
                 count(&mut self.datagrams.unsent, || tracing::warn!(%to, %error, "cannot send a datagram"));
             }
         }
+    }
+
+    fn try_send(&mut self, message: &Message, to: SocketAddr) -> io::Result<()> {
+        // Even a member on loopback can learn of other addresses, from its peers and from DNS.
+        self.protection.check(to).map_err(io::Error::other)?;
+
+        let datagram = self.keyring.seal(message, &mut self.buffer)?;
+        self.socket.try_send_to(datagram, platform::destination(self.local, to))?;
+        Ok(())
     }
 
     pub(crate) fn receive(&mut self) -> Received {
@@ -166,5 +177,54 @@ impl Lookup {
         let addresses =
             look_up(&host).await.map(|found| found.into_iter().take(Self::ADDRESSES_MAX).collect());
         Self { host, message, addresses }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::net::{Ipv4Addr, SocketAddr};
+
+    use quorate_gossip::{
+        Message,
+        message::{Body, Incarnation, Status, Update},
+    };
+    use quorate_machine::NodeId;
+    use tokio::{net::UdpSocket, sync::broadcast};
+
+    use super::{Keyring, Protection, Transport};
+    use crate::Config;
+
+    #[tokio::test]
+    async fn a_member_on_loopback_sends_nothing_unprotected_to_a_peer_beyond_it() {
+        let sender = Update {
+            node: NodeId(1),
+            version: Incarnation { number: 1, life: 1 },
+            status: Status::Up,
+            by: NodeId(1),
+            keys: 0,
+            address: "127.0.0.1:9301".into(),
+        };
+        let message = Message { sender, sum: 0, body: Body::Ping(1), updates: Vec::new() };
+        let plaintext = Config::new(1, "127.0.0.1:0", "a long random text");
+        let short = Config::new(1, "127.0.0.1:0", "short").encrypt([1; 32]);
+
+        for (config, cause) in [(plaintext, "must be encrypted"), (short, "at least 16 bytes")] {
+            let socket = UdpSocket::bind(&config.listen).await.unwrap();
+            socket.writable().await.unwrap();
+            let local = socket.local_addr().unwrap();
+            let mismatches = broadcast::Sender::new(1);
+            let mut transport =
+                Transport::new(socket, local, Keyring::new(&config), Protection::new(&config), mismatches);
+
+            // This is no loopback address, but a datagram to it would only reach the socket above.
+            let beyond = SocketAddr::from((Ipv4Addr::UNSPECIFIED, local.port()));
+            let error = transport.try_send(&message, beyond).unwrap_err().to_string();
+            assert!(error.contains(cause), "{error}");
+
+            transport.send(&message, beyond);
+            transport.send(&message, local);
+            assert_eq!(transport.datagrams.unsent, 1);
+            assert_eq!(transport.datagrams.sent, 1);
+        }
     }
 }

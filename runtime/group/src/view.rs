@@ -30,7 +30,8 @@ pub struct Datagrams {
     /// Sent.
     pub sent: u64,
     /// Not sent, because it was too long, or the operating system rejected it or had a full buffer. The
-    /// protocol tolerates loss.
+    /// protocol tolerates loss. This also counts what a member without encryption, or with a short secret, did not
+    /// send beyond loopback.
     pub unsent: u64,
     /// Not sent, because the host name could not be resolved.
     pub unknown_host: u64,

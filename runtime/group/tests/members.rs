@@ -11,9 +11,13 @@ use std::{
 };
 
 use quorate_group::{Config, Error, Event, GossipBuilder, Member, NodeId, Refusal, Why};
+use quorate_sim::ports::free_udp_addresses;
 use tokio::{sync::mpsc::Receiver, time::timeout};
 
 const LOOPBACK: &str = "127.0.0.1:0";
+/// The shortest secret that is allowed beyond loopback.
+const LONG_SECRET: &str = "exactly 16 bytes";
+const SHORT_SECRET: &str = "merely 15 bytes";
 
 /// Probes are frequent, so that the tests are quick.
 fn config(id: u64, secret: &str) -> Config {
@@ -166,6 +170,82 @@ async fn a_member_that_has_missed_a_round_of_a_rotation_learns_why_it_cannot_joi
         let (joining, _) = Member::start(joining).await.unwrap();
         let joined = joining.join_within(Duration::from_secs(20), [group.address().to_string()]).await;
         assert!(matches!(joined, Err(Error::OtherSecret)), "row {row}: {joined:?}");
+    }
+}
+
+/// A member that listens on all addresses, but is reached over loopback.
+fn beyond_loopback(id: u64, secret: &str) -> Config {
+    let [address] = free_udp_addresses();
+    let mut config = Config::new(id, address.replace("127.0.0.1", "0.0.0.0"), secret);
+    config.gossip.address = address.into();
+    config
+}
+
+#[tokio::test]
+async fn a_member_beyond_loopback_needs_encryption_and_long_secrets() {
+    let key = [1; 32];
+
+    // It has no seeds, so nothing is sent to this address.
+    let behind_a_forwarder = |id, secret: &str| {
+        let mut config = config(id, secret);
+        config.gossip.address = "192.0.2.7:9301".into();
+        config
+    };
+
+    for config in [beyond_loopback, behind_a_forwarder] {
+        for plaintext in [config(1, LONG_SECRET), config(1, LONG_SECRET).accept_key(key)] {
+            let started = Member::start(plaintext).await;
+            assert!(matches!(started, Err(Error::NoEncryption { .. })), "{started:?}");
+        }
+
+        for short in [config(1, SHORT_SECRET), config(1, LONG_SECRET).accept_secret(SHORT_SECRET)] {
+            let started = Member::start(short.encrypt(key)).await;
+            assert!(matches!(started, Err(Error::ShortSecret { .. })), "{started:?}");
+        }
+
+        Member::start(config(1, LONG_SECRET).encrypt(key)).await.unwrap();
+    }
+}
+
+#[tokio::test]
+async fn a_member_on_loopback_needs_the_same_for_a_seed_beyond_it() {
+    // This is no loopback address, but a datagram to it would only reach this socket.
+    let socket = UdpSocket::bind(LOOPBACK).unwrap();
+    let seed = format!("0.0.0.0:{}", socket.local_addr().unwrap().port());
+    let join = async |config| Member::start(config).await.unwrap().0.join([&seed]).await;
+
+    let joined = join(config(1, LONG_SECRET)).await;
+    assert!(matches!(joined, Err(Error::NoEncryption { .. })), "{joined:?}");
+
+    let joined = join(config(1, SHORT_SECRET).encrypt([1; 32])).await;
+    assert!(matches!(joined, Err(Error::ShortSecret { .. })), "{joined:?}");
+
+    join(config(1, LONG_SECRET).encrypt([1; 32])).await.unwrap();
+}
+
+#[tokio::test]
+async fn each_step_of_the_rotations_works_with_the_next_beyond_loopback() {
+    const OLD_KEY: [u8; 32] = [1; 32];
+    const NEW_KEY: [u8; 32] = [2; 32];
+    const NEW_SECRET: &str = "another long secret";
+    let steps: [fn(u64) -> Config; 9] = [
+        // This member sends plaintext, as one of 0.1.13 does anywhere.
+        |id| config(id, LONG_SECRET).accept_key(OLD_KEY),
+        |id| beyond_loopback(id, LONG_SECRET).encrypt(OLD_KEY).accept_plaintext(),
+        |id| beyond_loopback(id, LONG_SECRET).encrypt(OLD_KEY),
+        |id| beyond_loopback(id, LONG_SECRET).encrypt(OLD_KEY).accept_key(NEW_KEY),
+        |id| beyond_loopback(id, LONG_SECRET).encrypt(NEW_KEY).accept_key(OLD_KEY),
+        |id| beyond_loopback(id, LONG_SECRET).encrypt(NEW_KEY),
+        |id| beyond_loopback(id, LONG_SECRET).encrypt(NEW_KEY).accept_secret(NEW_SECRET),
+        |id| beyond_loopback(id, NEW_SECRET).encrypt(NEW_KEY).accept_secret(LONG_SECRET),
+        |id| beyond_loopback(id, NEW_SECRET).encrypt(NEW_KEY),
+    ];
+
+    for (step, [earlier, later]) in steps.array_windows().enumerate() {
+        let (one, _) = Member::start(earlier(1)).await.unwrap();
+        let (two, _) = Member::start(later(2)).await.unwrap();
+        let joined = two.join_within(Duration::from_secs(60), [one.address().to_string()]).await;
+        assert!(matches!(joined, Ok(1)), "step {step}: {joined:?}");
     }
 }
 

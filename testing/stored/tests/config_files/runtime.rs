@@ -396,15 +396,20 @@ host:
 #[test]
 fn the_file_in_the_guide_of_the_group_is_read() {
     let toml = block(include_str!("../../../../runtime/group/docs/guide.md"), "toml");
-    let yaml = "\
+    let toml = toml.replace("SECRET", SECRET).replace("KEY", KEY);
+    let yaml = format!(
+        "\
 id: 3
 listen: 0.0.0.0:9301
 advertise: 10.0.0.3:9301
-secret: a long random text
+secret: {SECRET}
+key: {KEY}
 gossip:
   preset: wan
   tombstone_ttl: 60s
-";
+"
+    );
     let builder = GossipBuilder::wan(NodeId(3), "10.0.0.3:9301").tombstone_ttl(Duration::from_secs(60));
-    assert_texts_read(&toml, yaml, &GroupConfig::from_builder(builder, "0.0.0.0:9301", SECRET));
+    let expected = GroupConfig::from_builder(builder, "0.0.0.0:9301", SECRET).encrypt([0; 32]);
+    assert_texts_read(&toml, &yaml, &expected);
 }
