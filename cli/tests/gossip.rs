@@ -1,15 +1,17 @@
 //! Tests `quorate gossip` with members that leave, are killed, and send control characters.
 #![allow(clippy::disallowed_methods, reason = "a slow link needs a thread that waits")]
 
-use std::{net::UdpSocket, thread, time::Duration};
+use std::{net::UdpSocket, process::Stdio, thread, time::Duration};
 
 use quorate_sim::ports::free_udp_addresses;
 use serde_json::{Value, json};
 
 use crate::{
-    common::{NOT_FOUND, Process, assert_contains, output, quorate, stderr},
+    common::{Files, NOT_FOUND, Process, TIMEOUT, assert_contains, output, quorate, stderr},
     exit_code::FAILURE,
 };
+
+const SECRET: &str = "a long random text";
 
 /// A member that prints JSON and reads commands from the test. It ends with its test.
 struct Member {
@@ -26,10 +28,18 @@ impl Member {
         Self::with_interval(id, "200ms", join, flags)
     }
 
+    /// It listens on all addresses, but is reached over loopback.
+    fn beyond_loopback(id: u64, join: &[&str], flags: &[&str]) -> Self {
+        let [address] = free_udp_addresses();
+        let listen = address.replace("127.0.0.1", "0.0.0.0");
+        Self::with_flags(id, join, &[&["--listen", &listen, "--advertise", &address], flags].concat())
+    }
+
     fn with_interval(id: u64, interval: &str, join: &[&str], flags: &[&str]) -> Self {
         let id = id.to_string();
         let mut command = quorate(&["gossip", "--json", "--interval", interval, "--id", &id]);
         command.args(join.iter().flat_map(|other| ["--join", other])).args(flags);
+        command.stderr(Stdio::piped());
         let mut member = Self { process: Process::interactive(&mut command), address: String::new() };
         let ready = member.next("ready");
         ready["address"].as_str().unwrap().clone_into(&mut member.address);
@@ -130,6 +140,83 @@ fn members_meet_during_a_secret_rotation() {
         Member::with_flags(2, &[&first.address], &["--secret-file", &new, "--accept-secret-file", &old]);
     assert_eq!(first.next("up")["id"], 2);
     assert_eq!(second.next("up")["id"], 1);
+}
+
+#[test]
+fn a_member_encrypts_only_beyond_loopback() {
+    let files = Files::new();
+    let secret = files.write("secret", SECRET);
+    let shows_its_address = |start: fn(u64, &[&str], &[&str]) -> Member| {
+        let seed = UdpSocket::bind("127.0.0.1:0").unwrap();
+        seed.set_read_timeout(Some(TIMEOUT)).unwrap();
+        let member = start(1, &[&seed.local_addr().unwrap().to_string()], &["--secret-file", &secret]);
+
+        let mut datagram = [0; 1_500];
+        let length = seed.recv(&mut datagram).unwrap();
+        String::from_utf8_lossy(&datagram[..length]).contains(&member.address)
+    };
+
+    assert!(!shows_its_address(Member::beyond_loopback));
+    assert!(shows_its_address(Member::with_flags), "a member of 0.1.13 reads only plaintext");
+}
+
+#[test]
+fn each_step_of_a_secret_rotation_works_with_the_next_beyond_loopback() {
+    let files = Files::new();
+    let old = files.write("old", SECRET);
+    let new = files.write("new", "another long random text");
+    let steps: [&[&str]; 4] = [
+        &["--secret-file", &old],
+        &["--secret-file", &old, "--accept-secret-file", &new],
+        &["--secret-file", &new, "--accept-secret-file", &old],
+        &["--secret-file", &new],
+    ];
+
+    for [earlier, later] in steps.array_windows() {
+        let first = Member::beyond_loopback(1, &[], earlier);
+        let second = Member::beyond_loopback(2, &[&first.address], later);
+        assert_eq!(first.next("up")["id"], 2);
+        assert_eq!(second.next("up")["id"], 1);
+    }
+}
+
+/// A member on loopback sends the same datagrams and responses as one of 0.1.13.
+#[test]
+fn members_explain_that_only_one_of_them_encrypts() {
+    let files = Files::new();
+    let flags = ["--secret-file", &files.write("secret", SECRET)];
+
+    let encrypting = Member::beyond_loopback(1, &[], &flags);
+    let plaintext = Member::with_flags(2, &[&encrypting.address], &flags);
+    encrypting.process.wait_for("has the right secret, but does not encrypt: it runs quorate 0.1.13");
+    plaintext.process.wait_for("or encrypts because it is beyond loopback");
+
+    let plaintext = Member::with_flags(3, &[], &flags);
+    let encrypting = Member::beyond_loopback(4, &[&plaintext.address], &flags);
+    encrypting.process.wait_for("or cannot decrypt because it runs quorate 0.1.13");
+    plaintext.process.wait_for("or encrypts because it is beyond loopback");
+}
+
+#[test]
+fn a_member_beyond_loopback_needs_long_secrets() {
+    let files = Files::new();
+    let long = files.write("long", SECRET);
+    let short = files.write("short", "merely 15 bytes\n");
+
+    // The members have no seeds, so nothing is sent to the advertised addresses.
+    let on_all_addresses = ["--listen=0.0.0.0:0", "--advertise=127.0.0.1:7301"];
+    let behind_a_forwarder = ["--listen=127.0.0.1:0", "--advertise=192.0.2.7:7301"];
+    for addresses in [on_all_addresses, behind_a_forwarder] {
+        for (secrets, expected_error) in [
+            (&[][..], "could join the group\nhint: give all members the same --secret-file"),
+            (&["--secret-file", &short], "at least 16 bytes"),
+            (&["--secret-file", &long, "--accept-secret-file", &short], "at least 16 bytes"),
+        ] {
+            let result = output(&[&["gossip", "--id", "1"], &addresses[..], secrets].concat());
+            assert_eq!(result.status.code(), Some(FAILURE), "{addresses:?} {secrets:?}");
+            assert_contains(&stderr(&result), expected_error);
+        }
+    }
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! Decides where a member may listen, so that no port is exposed to other hosts by mistake.
+//! Checks that the addresses of a member let it reach the others, and be reached by them.
 
 use std::net::{IpAddr, SocketAddr};
 
@@ -10,18 +10,8 @@ pub(super) fn own_addresses() -> Result<Vec<IpAddr>, Problem> {
     Ok(if_addrs::get_if_addrs().map_err(failed)?.iter().map(if_addrs::Interface::ip).collect())
 }
 
-/// The options that decide whether a member may listen on a non-loopback address.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct ListenOptions {
-    /// Whether the group has a secret of its own.
-    pub(super) has_secret: bool,
-    /// Whether the member advertises another address.
-    pub(super) advertises: bool,
-}
-
 /// Checks that a member may listen on this address. `own` lists the addresses of this host.
-pub(super) fn check(listen: SocketAddr, options: ListenOptions, own: &[IpAddr]) -> Result<(), Problem> {
-    let ListenOptions { has_secret, advertises } = options;
+pub(super) fn check(listen: SocketAddr, advertises: bool, own: &[IpAddr]) -> Result<(), Problem> {
     let ip = listen.ip();
     if ip.is_loopback() {
         return Ok(());
@@ -36,10 +26,6 @@ pub(super) fn check(listen: SocketAddr, options: ListenOptions, own: &[IpAddr]) 
 
     if !ip.is_unspecified() && !own.contains(&ip) {
         return Err(Problem::new(format!("{ip} is not an address of this host")));
-    }
-    if !has_secret {
-        return Err(Problem::new(format!("anyone who can reach {ip} could join the group"))
-            .hint("give all members the same --secret-file"));
     }
     Ok(())
 }
@@ -76,10 +62,7 @@ fn first_remote(addresses: &[SocketAddr]) -> Option<&SocketAddr> {
 mod tests {
     use std::net::SocketAddr;
 
-    use super::{ListenOptions, check, check_advertised, check_reach};
-
-    const NO_SECRET: ListenOptions = ListenOptions { has_secret: false, advertises: false };
-    const SECRET: ListenOptions = ListenOptions { has_secret: true, advertises: false };
+    use super::{check, check_advertised, check_reach};
 
     fn address(text: &str) -> SocketAddr {
         text.parse().unwrap()
@@ -88,36 +71,28 @@ mod tests {
     #[test]
     fn a_member_listens_on_addresses_of_this_machine() {
         let own = ["127.0.0.1:0", "192.0.2.7:0", "[2001:db8::7]:0"].map(|own| address(own).ip());
-        let outcome = |listen, options| match check(address(listen), options, &own) {
+        let outcome = |listen| match check(address(listen), false, &own) {
             Ok(()) => "fine".to_owned(),
             Err(problem) => problem.to_string(),
         };
 
-        for listen in ["127.0.0.1:1", "127.1.2.3:1", "[::1]:1"] {
-            assert_eq!(outcome(listen, NO_SECRET), "fine");
-        }
-
-        for listen in ["192.0.2.7:1", "[2001:db8::7]:1"] {
-            assert_eq!(outcome(listen, SECRET), "fine");
-            assert!(outcome(listen, NO_SECRET).contains("could join the group\nhint: give all members"));
+        for listen in ["127.0.0.1:1", "127.1.2.3:1", "[::1]:1", "192.0.2.7:1", "[2001:db8::7]:1"] {
+            assert_eq!(outcome(listen), "fine");
         }
 
         for listen in ["0.0.0.0:1", "[::]:1"] {
-            assert!(outcome(listen, SECRET).contains("means every address of this host"));
+            assert!(outcome(listen).contains("means every address of this host"));
         }
 
         for listen in ["192.0.2.8:1", "224.0.0.1:1", "255.255.255.255:1"] {
-            assert!(outcome(listen, SECRET).ends_with("is not an address of this host"));
+            assert!(outcome(listen).ends_with("is not an address of this host"));
         }
     }
 
     #[test]
-    fn listening_on_every_address_needs_an_advertised_one_and_a_secret() {
+    fn listening_on_every_address_needs_an_advertised_one() {
         for listen in ["0.0.0.0:1", "[::]:1"].map(address) {
-            assert!(check(listen, ListenOptions { advertises: true, ..SECRET }, &[]).is_ok());
-
-            let error = check(listen, ListenOptions { advertises: true, ..NO_SECRET }, &[]).unwrap_err();
-            assert!(error.to_string().contains("could join the group"));
+            assert!(check(listen, true, &[]).is_ok());
         }
 
         let join = [address("192.0.2.8:1")];
