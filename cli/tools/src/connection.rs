@@ -1,7 +1,7 @@
 //! A client's connection to one node.
 
 use std::{
-    fmt::Display,
+    fmt::{self, Display},
     fs, io,
     path::{Path, PathBuf},
     time::Duration,
@@ -36,10 +36,20 @@ pub struct Access {
 }
 
 /// The credentials that the files of [`Access`] contain.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Default)]
 pub struct Credentials {
     pub tls: Option<Client>,
     pub password: Option<String>,
+}
+
+/// Omits the password.
+impl fmt::Debug for Credentials {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Credentials")
+            .field("tls", &self.tls)
+            .field("has_password", &self.password.is_some())
+            .finish()
+    }
 }
 
 impl Access {
@@ -84,7 +94,7 @@ pub enum CallError {
 }
 
 impl Display for CallError {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Connect(error) => write!(f, "cannot connect: {}", without_error_number(error)),
             Self::Broken(RespError::IO(error)) => {
@@ -216,6 +226,14 @@ fn without_error_number(error: &io::Error) -> String {
 #[cfg(test)]
 mod tests {
     use std::io::{Error, ErrorKind};
+
+    use super::Credentials;
+
+    #[test]
+    fn debug_output_omits_the_password() {
+        let credentials = Credentials { tls: None, password: Some("swordfish".into()) };
+        assert_eq!(format!("{credentials:?}"), "Credentials { tls: None, has_password: true }");
+    }
 
     #[test]
     fn a_refused_connection_has_the_same_text_on_every_system() {

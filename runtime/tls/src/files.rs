@@ -37,8 +37,8 @@ impl Files {
     }
 }
 
-/// A file as it was read, or why it could not be read.
-#[derive(Clone, Debug, PartialEq, Eq)]
+/// A file as it was read, or why it could not be read. It has no `Debug`, because it may be a private key.
+#[derive(Clone, PartialEq, Eq)]
 pub(crate) struct Content {
     pub(crate) path: PathBuf,
     bytes: Result<Vec<u8>, io::ErrorKind>,
