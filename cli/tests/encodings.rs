@@ -10,16 +10,12 @@ use crate::common::{
     Client, Nodes, assert_contains, free_ports, output, output_of, quorate, start_waiting, stderr, stdout,
 };
 
-/// The text with CRLF: in UTF-8 with a byte order mark, and in both kinds of UTF-16, with and without one.
-fn encodings(text: &str) -> Vec<Vec<u8>> {
-    let plain = text.replace('\n', "\r\n");
-    let marked = format!("\u{feff}{plain}");
-    let mut all = vec![marked.clone().into_bytes()];
-    for text in [marked, plain] {
-        all.push(text.encode_utf16().flat_map(u16::to_le_bytes).collect());
-        all.push(text.encode_utf16().flat_map(u16::to_be_bytes).collect());
-    }
-    all
+/// The text with CRLF and a byte order mark: in UTF-8, and in both kinds of UTF-16.
+fn encodings(text: &str) -> [Vec<u8>; 3] {
+    let marked = format!("\u{feff}{}", text.replace('\n', "\r\n"));
+    let little = marked.encode_utf16().flat_map(u16::to_le_bytes).collect();
+    let big = marked.encode_utf16().flat_map(u16::to_be_bytes).collect();
+    [marked.into_bytes(), little, big]
 }
 
 fn with_input(arguments: &[&str], file: &Path) -> Output {
@@ -68,8 +64,7 @@ fn keys_on_standard_input_are_the_same_in_each_encoding() {
     fs::write(&nodes, "a\nb\nc\n").unwrap();
     let place = ["ring", "place", nodes.to_str().unwrap()];
     let expected = stdout(&output(&[&place[..], &["user:1", "Müller"]].concat()));
-    let concatenated = "\u{feff}user:1\n\u{feff}Müller\n".into();
-    for bytes in encodings("user:1\nMüller\n").into_iter().chain([concatenated]) {
+    for bytes in encodings("user:1\nMüller\n") {
         fs::write(&keys, &bytes).unwrap();
         assert_eq!(stdout(&with_input(&place, &keys)), expected, "{bytes:?}");
     }
@@ -85,6 +80,30 @@ fn keys_on_standard_input_are_the_same_in_each_encoding() {
         stderr(&with_input(&place, &keys)),
         "warning: line 1 is the key \"\\\"a\\\"\": quotes are part of a key\n"
     );
+}
+
+#[test]
+fn text_that_would_be_misread_is_rejected_in_a_file_and_on_standard_input() {
+    let folder = tempfile::tempdir().unwrap();
+    let [nodes, file] = ["nodes", "file"].map(|name| folder.path().join(name));
+    fs::write(&nodes, "a\n").unwrap();
+
+    for (bytes, error) in [
+        (&b"a\nM\xfcller\n"[..], "line 2: this is not UTF-8"),
+        (b"\x1f\x8b\x08\0\0\0\0\0\0\x03", "line 1: this is not UTF-8"),
+        (b"\xff\xfea\0\n\0b", "line 2: this is not UTF-8"),
+        (b"a\0\n\0", "line 1: this has a NUL character"),
+        (b"a\n\xef\xbb\xbfb\n", "line 2: this begins with a byte order mark"),
+        (b"a\rb\r", "line 1: the lines end in CR"),
+    ] {
+        fs::write(&file, bytes).unwrap();
+        let keys = with_input(&["ring", "place", nodes.to_str().unwrap()], &file);
+        let history = output(&["check", "--model", "register", file.to_str().unwrap()]);
+        for rejected in [keys, history] {
+            assert!(!rejected.status.success(), "{error}");
+            assert_contains(&stderr(&rejected), error);
+        }
+    }
 }
 
 #[test]

@@ -139,14 +139,9 @@ fn a_history_whose_values_are_in_another_field_is_unknown() {
 }
 
 #[test]
-fn logs_may_have_another_encoding_outside_their_operations() {
-    let log = b"INFO jepsen.core: \xcd\xea\n0 :invoke :write 1\n0 :ok :write 1\n\
-        0 :invoke :write 2\n0 :info :write 2\tung\xfcltig\n";
-    assert_eq!(check("jepsen.log", log, &["--model", "register"]).exit_code, Some(SUCCESS));
-    let value = [&log[..], b"1 :invoke :write \"\xfc\"\n"].concat();
-    let Outcome { exit_code, errors, .. } = check("jepsen.log", value, &["--model", "register"]);
-    assert_eq!(exit_code, Some(BAD_INPUT), "{errors}");
-    assert!(errors.contains("line 6: this is not UTF-8"), "{errors}");
+fn a_string_may_contain_a_nul_or_a_replacement_character() {
+    let history = operation("write", "\"\0\u{fffd}\"", "\"\0\u{fffd}\"");
+    assert_eq!(check("binary.edn", history, &["--model", "register"]).verdict, "true");
 }
 
 #[test]
@@ -166,22 +161,6 @@ fn a_counter_may_read_as_nil_only_before_its_first_addition() {
         let Outcome { verdict, errors, .. } =
             check("counter.txt", &history, &[&["--model", "counter"], init].concat());
         assert_eq!(verdict, expected, "{init:?}\n{history}{errors}");
-    }
-}
-
-#[test]
-fn the_error_for_a_compressed_history_says_to_decompress_it() {
-    for (start, advice) in [
-        (&b"\x1f\x8b\x08\0\0\0\0\0\0\x03"[..], "decompress it first, with `gzip -d`"),
-        (b"\x28\xb5\x2f\xfd\x04", "`zstd -d`"),
-        (b"\xfd7zXZ\0", "`xz -d`"),
-        (b"BZh91AY&SY\xff", "`bzip2 -d`"),
-        (b"PK\x03\x04\xff", "ZIP archive"),
-    ] {
-        let Outcome { exit_code, errors, .. } = check("history", start, &["--model", "register"]);
-        assert_eq!(exit_code, Some(BAD_INPUT));
-        assert!(errors.contains(advice), "{errors}");
-        assert!(!errors.contains("UTF-8"), "{errors}");
     }
 }
 

@@ -1,11 +1,6 @@
 //! Reads and writes the arrival times of heartbeats as text.
 
-use std::{
-    fmt,
-    fs::File,
-    io::{self, BufRead, BufReader},
-    path::Path,
-};
+use std::{fmt, fs::File, io::BufRead, path::Path};
 
 use clap::ValueEnum;
 use quorate_machine::Time;
@@ -89,38 +84,23 @@ impl fmt::Display for Line {
 
 /// Passes each line of a file to `on_line`. The name `-` means standard input.
 pub(super) fn read(file: &Path, unit: Unit, on_line: impl FnMut(Line)) -> Result<(), Problem> {
-    if file.as_os_str() == "-" {
-        return read_from(io::stdin().lock(), unit, on_line)
-            .map_err(|error| error.in_file(file).hint(FORMAT_HINT));
-    }
-    let opened = File::open(file).map_err(|error| Problem::new(error).in_file(file))?;
-    read_from(BufReader::new(opened), unit, on_line).map_err(|error| error.in_file(file).hint(FORMAT_HINT))
+    let result = if file.as_os_str() == "-" {
+        read_from(text::input(), unit, on_line)
+    } else {
+        let opened = File::open(file).map_err(|error| Problem::new(error).in_file(file))?;
+        read_from(text::stream(opened), unit, on_line)
+    };
+    result.map_err(|error| error.in_file(file).hint(FORMAT_HINT))
 }
 
 /// The longest line. It keeps a binary file without line breaks out of memory.
-const LINE_MAX: u64 = 4096;
+const LINE_BYTES_MAX: usize = 4096;
 
-fn read_from(source: impl BufRead, unit: Unit, on_line: impl FnMut(Line)) -> Result<(), LineError> {
-    read_lines(text::stream(source)?, unit, on_line)
-}
-
-fn read_lines(mut source: impl BufRead, unit: Unit, mut on_line: impl FnMut(Line)) -> Result<(), LineError> {
-    let mut bytes = Vec::new();
-    for line_number in 1.. {
-        let invalid = |message: String| LineError { line: line_number, message };
-        bytes.clear();
-        let result = io::Read::take(&mut source, LINE_MAX).read_until(b'\n', &mut bytes);
-        let bytes_read = result.map_err(|error| invalid(error.to_string()))?;
-        if bytes_read == 0 {
-            break;
-        }
-        if bytes.len() as u64 == LINE_MAX && bytes.last() != Some(&b'\n') {
-            return Err(invalid(format!("this is longer than {LINE_MAX} bytes")));
-        }
-
-        let text = std::str::from_utf8(&bytes).map_err(|_| invalid("this is not UTF-8".into()))?;
-        if let Some(line) = parse(text, unit).map_err(invalid)? {
-            on_line(line);
+fn read_from(source: impl BufRead, unit: Unit, mut on_line: impl FnMut(Line)) -> Result<(), LineError> {
+    for (text, line) in text::Lines::new(source, LINE_BYTES_MAX).zip(1..) {
+        let parsed = parse(&text?, unit).map_err(|message| LineError { line, message })?;
+        if let Some(parsed) = parsed {
+            on_line(parsed);
         }
     }
 
@@ -175,7 +155,7 @@ mod tests {
 
     fn lines(text: &str, unit: Unit) -> Result<Vec<(u64, Record)>, LineError> {
         let mut lines = Vec::new();
-        read_from(text.as_bytes(), unit, |line| lines.push((line.at.as_nanos(), line.record)))?;
+        read_from(text::stream(text.as_bytes()), unit, |line| lines.push((line.at.as_nanos(), line.record)))?;
         Ok(lines)
     }
 
@@ -206,11 +186,12 @@ mod tests {
     fn all_encodings_are_read_and_an_overflow_suggests_a_unit() {
         let expected = lines("1.5\n2\n", Unit::S);
         assert_eq!(lines("\u{feff}1.5\r\n2\r\n", Unit::S), expected);
-        assert_eq!(lines("1.5\r2\r", Unit::S), expected);
+        assert!(lines("1.5\r2\r", Unit::S).unwrap_err().message.contains("end in CR"));
 
         let wide: Vec<u8> = "\u{feff}1.5\r\n2\r\n".encode_utf16().flat_map(u16::to_le_bytes).collect();
         let mut found = Vec::new();
-        read_from(&wide[..], Unit::S, |line| found.push((line.at.as_nanos(), line.record))).unwrap();
+        read_from(text::stream(&wide[..]), Unit::S, |line| found.push((line.at.as_nanos(), line.record)))
+            .unwrap();
         assert_eq!(Ok(found), expected);
 
         for (time, advice) in [

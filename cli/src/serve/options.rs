@@ -22,8 +22,8 @@ lost directory by itself.
 
 The node prints `ready …` when clients can connect, and `role …` when its role changes. After Ctrl-C, \
 SIGTERM or SIGHUP it transfers leadership, answers pending requests, syncs, and exits with code 0. An \
-address is HOST:PORT or PORT. Sizes are in bytes, or have a suffix K, M or G. Durations look like \
-250ms, 2s or 1m.
+address is HOST:PORT or PORT. Sizes are in bytes, or look like 64K or 1.5G. Durations look like \
+250ms, 1.5s or 1m30s.
 
 On three hosts, after `quorate certificate 1=10.0.0.1 2=10.0.0.2 3=10.0.0.3`; this is the first of them:
   quorate serve --id 1 --data n1 --client 10.0.0.1:7001 \\

@@ -15,7 +15,7 @@ use tokio::{
     time::timeout,
 };
 
-use crate::{problem::Problem, reply::Reply, terminal};
+use crate::{problem::Problem, reply::Reply, terminal, text};
 
 /// The nodes of `quorate cluster`.
 pub const DEFAULT_CLIENTS: [&str; 3] = ["127.0.0.1:7001", "127.0.0.1:7002", "127.0.0.1:7003"];
@@ -62,17 +62,14 @@ impl Access {
 /// Reads the first password of a file. Nodes accept all passwords of their file, so a client can use the same
 /// file.
 fn first_password(file: &Path) -> Result<String, Problem> {
-    let failed = |what: &dyn Display| Problem::new(what).in_file(file);
-    let bytes = fs::read(file).map_err(|error| failed(&error))?;
-    let parsed = Passwords::parse(&bytes).map_err(|error| failed(&error))?;
+    let bytes = fs::read(file).map_err(|error| Problem::new(error).in_file(file))?;
+    let parsed = Passwords::parse(&bytes).map_err(|error| text::not_text(file, error))?;
     for warning in parsed.warnings {
         terminal::eprint(format_args!("warning: {}: {warning}", file.display()));
     }
 
     let first = parsed.passwords.into_iter().next();
-    let first = first
-        .ok_or_else(|| Problem::new(format!("{} must have a line with the password", file.display())))?;
-    String::from_utf8(first).map_err(|_| failed(&"the password is not UTF-8"))
+    first.ok_or_else(|| Problem::new(format!("{} must have a line with the password", file.display())))
 }
 
 /// A connection that speaks RESP, the Redis protocol.

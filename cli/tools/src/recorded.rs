@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use clap::ValueEnum;
-use quorate_consistency::format::{Entry, Format, FormatError, Mistake, Reader, Recording, Value};
+use quorate_consistency::format::{Format, FormatError, Mistake, Reader, Recording, Value};
 
 use crate::{problem::Problem, terminal, text};
 
@@ -56,26 +56,14 @@ pub struct Source {
     pub format: Format,
     /// Whether the format is `porcupine-kv`, which implies the model and the initial value.
     is_porcupine_kv: bool,
-    /// Whether bytes that are not UTF-8 were replaced.
-    is_lossy: bool,
 }
 
 impl Source {
     pub fn open(file: &Path, format: FormatName) -> Result<Self, Problem> {
-        let (text, invalid_line) = text::open_lossy(file)?;
+        let text = text::open(file)?;
         let is_porcupine_kv = format == FormatName::PorcupineKv;
         let format = format.format().unwrap_or_else(|| Format::guess(&text));
-        match invalid_line {
-            // Java writes logs in the code page of the system. That only matters within operations.
-            Some(line) if format != Format::Etcd => Err(text::not_utf8(file, line)),
-            _ => Ok(Self {
-                file: file.to_owned(),
-                text,
-                format,
-                is_porcupine_kv,
-                is_lossy: invalid_line.is_some(),
-            }),
-        }
+        Ok(Self { file: file.to_owned(), text, format, is_porcupine_kv })
     }
 
     /// Parses the text with the default settings. A history without operations is an error.
@@ -100,14 +88,6 @@ impl Source {
         }
 
         let Some(mut recording) = parsed else { return Ok(None) };
-
-        // An operation must not contain a replaced byte, because different values could have become equal.
-        let is_altered = |entry: &&Entry| {
-            self.is_lossy && format!("{}{}", entry.f, entry.value).contains(char::REPLACEMENT_CHARACTER)
-        };
-        if let Some(entry) = recording.entries.iter().find(is_altered) {
-            return Err(text::not_utf8(&self.file, entry.line));
-        }
         if self.is_porcupine_kv {
             recording.header.model = Some("kv".to_owned());
             recording.header.init = Some(Value::Text(String::new()));

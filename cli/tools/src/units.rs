@@ -5,38 +5,32 @@ use std::{
     time::Duration,
 };
 
+use quorate_machine::settings;
+use serde::de::value::{self, StrDeserializer};
+
 use crate::terminal;
 
 const ADDRESS_FORM: &str = "write an address as 127.0.0.1:7001 or node-a:7001, or the port alone";
 
-/// Parses a size in bytes, like `4096`, `64K`, `1MiB` or `2G`. Units are powers of 1024.
+/// Parses a size in bytes, like `4096`, `64K`, `1MiB` or `1.5G`. Units are powers of 1024.
 pub fn bytes(text: &str) -> Result<u64, String> {
-    let (number, unit) = split_number_and_unit(text);
-    let shift = match unit.to_ascii_lowercase().trim_end_matches('b').trim_end_matches('i') {
-        "" => 0,
-        "k" => 10,
-        "m" => 20,
-        "g" => 30,
-        _ => return Err(format!("{unit:?} is not a unit of size; use K, M or G")),
-    };
+    // The parser would round `1.5` and `4.096` to a few bytes.
+    if text.contains('.') && !text.contains(char::is_alphabetic) {
+        return Err("a size with a decimal point needs a unit, as in 1.5G".to_owned());
+    }
 
-    let number: u64 = number.parse().map_err(|_| "write a size as 4096, 64K, 1M or 2G".to_owned())?;
-    number.checked_mul(1 << shift).ok_or_else(|| "that is more than 64 bits can hold".to_owned())
+    match parse_size::Config::new().with_binary().parse_size(text) {
+        Ok(bytes) => Ok(bytes),
+        Err(parse_size::Error::PosOverflow) => Err("that is more than 64 bits can hold".to_owned()),
+        Err(_) => Err("write a size as 4096, 64K, 1M or 1.5G".to_owned()),
+    }
 }
 
-/// Parses a duration, like `250ms`, `2s` or `1m`.
+/// Parses a duration as configuration files write it, like `250ms`, `1.5s` or `1m30s`.
 pub fn duration(text: &str) -> Result<Duration, String> {
-    let (number, unit) = split_number_and_unit(text);
-    let millis: u64 = match unit {
-        "ms" => 1,
-        "s" => 1_000,
-        "m" => 60_000,
-        "" => return Err("a duration needs a unit: 250ms, 2s or 1m".to_owned()),
-        _ => return Err(format!("{unit:?} is not a unit of time; use ms, s or m")),
-    };
-
-    let number: u64 = number.parse().map_err(|_| "write a duration as 250ms, 2s or 1m".to_owned())?;
-    number.checked_mul(millis).map(Duration::from_millis).ok_or_else(|| "that is too long".to_owned())
+    settings::duration(StrDeserializer::<value::Error>::new(text)).map_err(|_| {
+        "a duration needs a unit (ns, us, ms, s, m, h or d), as in 250ms, 1.5s or 1m30s".to_owned()
+    })
 }
 
 /// Parses an address that needs no lookup: `127.0.0.1:7001`, `localhost:7001`, or the port alone.
@@ -126,11 +120,6 @@ pub fn id_and_address(text: &str) -> Result<(u64, String), String> {
     Ok((number, reachable(node)?))
 }
 
-fn split_number_and_unit(text: &str) -> (&str, &str) {
-    let end = text.find(|character: char| !character.is_ascii_digit()).unwrap_or(text.len());
-    text.split_at(end)
-}
-
 #[cfg(test)]
 mod tests {
     use std::{net::SocketAddr, time::Duration};
@@ -143,7 +132,8 @@ mod tests {
         assert_eq!(bytes("64K"), Ok(64 << 10));
         assert_eq!(bytes("1MiB"), Ok(1 << 20));
         assert_eq!(bytes("2gb"), Ok(2 << 30));
-        for wrong in ["", "K", "1T", "-1", "99999999999999999999", "99999999999G"] {
+        assert_eq!(bytes("1.5G"), Ok(3 << 29));
+        for wrong in ["", "K", "1X", "1,5G", "4.096", "-1", "99999999999999999999", "99999999999G"] {
             assert!(bytes(wrong).is_err(), "{wrong}");
         }
     }
@@ -152,7 +142,9 @@ mod tests {
     fn a_duration_needs_a_unit() {
         assert_eq!(duration("250ms"), Ok(Duration::from_millis(250)));
         assert_eq!(duration("1m"), Ok(Duration::from_secs(60)));
-        for wrong in ["", "5", "s", "1h", "18446744073709551615m"] {
+        assert_eq!(duration("1.5s"), Ok(Duration::from_millis(1_500)));
+        assert_eq!(duration("1h30m"), Ok(Duration::from_mins(90)));
+        for wrong in ["", "5", "s", "-1s", "1,500ms", "1mo", "18446744073709551615m"] {
             assert!(duration(wrong).is_err(), "{wrong}");
         }
     }

@@ -2,6 +2,7 @@
 
 use std::{fmt, io, pin::Pin, sync::Arc, time::Duration};
 
+use httparse::{EMPTY_HEADER, Status};
 use quorate_machine::NodeId;
 use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _},
@@ -13,6 +14,7 @@ use tokio::{
 use crate::{Listener, RetryingListener, transport::require_loopback};
 
 const REQUEST_BYTES_MAX: usize = 4096;
+const HEADERS_MAX: usize = 128;
 const CONNECTIONS_MAX: usize = 16;
 const EXCHANGE_MAX: Duration = Duration::from_secs(5);
 /// Leaves time for the response.
@@ -69,11 +71,11 @@ impl Pages {
         Self { node: Some(node), ..self }
     }
 
-    async fn page(&self, path: &[u8]) -> Response {
+    async fn page(&self, path: &str) -> Response {
         match (path, &self.health, &self.ready) {
-            (b"/metrics", ..) => Response::new("200 OK", (self.metrics)()),
-            (b"/health", Some(health), _) => health_page(health()),
-            (b"/ready", _, Some(ready)) => {
+            ("/metrics", ..) => Response::new("200 OK", (self.metrics)()),
+            ("/health", Some(health), _) => health_page(health()),
+            ("/ready", _, Some(ready)) => {
                 let outcome = timeout(PROBE_MAX, ready()).await;
                 health_page(outcome.unwrap_or_else(|_| Err("the readiness check has timed out".to_owned())))
             }
@@ -149,34 +151,35 @@ pub async fn serve_pages(listener: Listener, pages: Pages) -> io::Result<()> {
 }
 
 async fn exchange(mut stream: TcpStream, pages: &Pages) -> io::Result<()> {
-    let mut request = Vec::with_capacity(REQUEST_BYTES_MAX);
-    while !has_empty_line(&request) {
-        if request.len() >= REQUEST_BYTES_MAX {
-            let too_long = Response::new("431 Request Header Fields Too Large", "the request is too long\n");
-            return answer(&mut stream, too_long, true).await;
-        }
-        let mut limited = (&mut stream).take((REQUEST_BYTES_MAX - request.len()) as u64);
-        if limited.read_buf(&mut request).await? == 0 {
+    let mut bytes = Vec::with_capacity(REQUEST_BYTES_MAX);
+    loop {
+        let mut limited = (&mut stream).take((REQUEST_BYTES_MAX - bytes.len()) as u64);
+        if limited.read_buf(&mut bytes).await? == 0 {
             return Ok(());
         }
-    }
 
-    let mut words = request.split(u8::is_ascii_whitespace);
-    let method = words.next().unwrap_or_default();
-    let target = words.next().unwrap_or_default();
-    let page = match method {
-        b"GET" | b"HEAD" | b"OPTIONS" => {
-            let path = target.split(|&byte| byte == b'?').next().unwrap_or_default();
-            pages.page(path).await
-        }
-        _ => Response::new("405 Method Not Allowed", "the methods are GET, HEAD and OPTIONS\n"),
-    };
-    answer(&mut stream, page, method != b"HEAD").await
+        let mut headers = [EMPTY_HEADER; HEADERS_MAX];
+        let mut request = httparse::Request::new(&mut headers);
+        let response = match request.parse(&bytes) {
+            Ok(Status::Complete(_)) => respond(&request, pages).await,
+            Ok(Status::Partial) if bytes.len() < REQUEST_BYTES_MAX => continue,
+            Ok(Status::Partial) | Err(httparse::Error::TooManyHeaders) => {
+                Response::new("431 Request Header Fields Too Large", "the request is too long\n")
+            }
+            Err(error) => Response::new("400 Bad Request", format!("{error}\n")),
+        };
+        return answer(&mut stream, response, request.method != Some("HEAD")).await;
+    }
 }
 
-/// Probes that are shell scripts often end their lines without CR.
-fn has_empty_line(request: &[u8]) -> bool {
-    request.split_inclusive(|&byte| byte == b'\n').any(|line| matches!(line, b"\n" | b"\r\n"))
+async fn respond(request: &httparse::Request<'_, '_>, pages: &Pages) -> Response {
+    if !matches!(request.method, Some("GET" | "HEAD" | "OPTIONS")) {
+        return Response::new("405 Method Not Allowed", "the methods are GET, HEAD and OPTIONS\n");
+    }
+
+    let target = request.path.unwrap_or_default();
+    let path = target.split_once('?').map_or(target, |(path, _)| path);
+    pages.page(path).await
 }
 
 fn health_page(health: Health) -> Response {

@@ -233,6 +233,7 @@ async fn metrics_are_served_over_http() {
     assert!(page.ends_with("\r\n\r\nno leader\n"), "{page}");
     assert!(http_request(address, "GET /else HTTP/1.1\r\n\r\n").await.starts_with("HTTP/1.1 404"));
     assert!(http_request(address, "POST /metrics HTTP/1.1\r\n\r\n").await.starts_with("HTTP/1.1 405"));
+    assert!(http_request(address, "GET /metrics\r\n\r\n").await.starts_with("HTTP/1.1 400"));
     assert!(http_request(address, &"x".repeat(4096)).await.starts_with("HTTP/1.1 431"));
 
     server.abort();
@@ -254,6 +255,7 @@ async fn the_usual_probes_get_the_status_of_the_page() {
         }
 
         assert!(http_request(address, "GET /health HTTP/1.0\n\n").await.starts_with(status));
+        assert!(http_request(address, "\r\nGET /health HTTP/1.1\r\n\r\n").await.starts_with(status));
         assert!(
             http_request(address, "GET /metrics?a=b HTTP/1.1\r\n\r\n").await.starts_with("HTTP/1.1 200 ")
         );

@@ -16,6 +16,7 @@ mod one_sided;
 mod pem;
 mod renewed;
 mod stream;
+#[cfg(feature = "_text")]
 #[doc(hidden)]
 pub mod text;
 mod validity;

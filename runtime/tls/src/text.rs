@@ -1,54 +1,78 @@
-//! Decodes hand-edited files: certificates, keys and passwords. The store and the `quorate` command share
-//! this, so that they agree on a password. It is not part of the stable API.
+//! Decodes hand-edited files. The store and the `quorate` command share this, so that they agree on a password.
+//! It is not part of the stable API.
 
-use std::{borrow::Cow, fmt};
+use std::fmt;
 
-/// The byte order mark (BOM) in UTF-8.
-pub const BOM: &[u8] = "\u{feff}".as_bytes();
+/// The reason for a line with bytes that cannot be decoded.
+pub const NOT_UTF8: &str = "this is not UTF-8";
 
-/// A file begins like UTF-16, but is not valid UTF-16.
+/// A file is not text that [`decode`] accepts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("the file begins like UTF-16, but is not valid UTF-16")]
-pub struct NotUtf16;
-
-/// Whether a text that begins like this is UTF-16: it has a BOM, or begins with two ASCII characters of 16
-/// bits.
-pub fn is_utf16(start: &[u8]) -> bool {
-    byte_order(start).is_some()
+#[error("line {line}: {reason}")]
+pub struct NotText {
+    /// The number of the line, counted from 1.
+    pub line: usize,
+    /// What is wrong with it. This does not quote the line.
+    pub reason: &'static str,
 }
 
-fn byte_order(start: &[u8]) -> Option<fn([u8; 2]) -> u16> {
-    match start {
-        [0xff, 0xfe, ..] | [1..0x80, 0, 1..0x80, 0, ..] => Some(u16::from_le_bytes),
-        [0xfe, 0xff, ..] | [0, 1..0x80, 0, 1..0x80, ..] => Some(u16::from_be_bytes),
-        _ => None,
-    }
-}
-
-/// Converts UTF-16 to UTF-8, and removes a BOM. Other bytes stay as they are.
+/// Decodes UTF-8, or UTF-16 with a byte order mark. The mark is removed. Lines end in LF or CRLF.
 ///
 /// # Errors
-/// [`NotUtf16`], also for UTF-32.
-pub fn decode(bytes: &[u8]) -> Result<Cow<'_, [u8]>, NotUtf16> {
-    let Some(unit) = byte_order(bytes) else { return Ok(without_bom(bytes).into()) };
-    let units = bytes.as_chunks::<2>().0.iter().map(|pair| unit([pair[0], pair[1]]));
-    let text: String = char::decode_utf16(units).collect::<Result<_, _>>().map_err(|_| NotUtf16)?;
-    if !bytes.len().is_multiple_of(2) || text.contains('\0') {
-        return Err(NotUtf16);
-    }
-    Ok(without_bom(text.as_bytes()).to_vec().into())
+/// The bytes are in another encoding, or [`check_line`] rejects a line.
+pub fn decode(bytes: &[u8]) -> Result<String, NotText> {
+    decode_checked(bytes, check_line)
 }
 
-/// Removes a BOM of UTF-8.
-pub fn without_bom(bytes: &[u8]) -> &[u8] {
-    bytes.strip_prefix(BOM).unwrap_or(bytes)
+/// Like [`decode`], but CR alone also ends a line, as in the CSV of Excel for Mac. All line ends become LF.
+///
+/// # Errors
+/// As for [`decode`].
+pub fn decode_table(bytes: &[u8]) -> Result<String, NotText> {
+    let text = decode_checked(bytes, check_characters)?;
+    Ok(text.replace("\r\n", "\n").replace('\r', "\n"))
+}
+
+fn decode_checked(bytes: &[u8], check: fn(&str) -> Result<(), &'static str>) -> Result<String, NotText> {
+    let (text, _, is_malformed) = encoding_rs::UTF_8.decode(bytes);
+    for (content, line) in text.split_inclusive('\n').zip(1..) {
+        if is_malformed && content.contains(char::REPLACEMENT_CHARACTER) {
+            return Err(NotText { line, reason: NOT_UTF8 });
+        }
+        check(content).map_err(|reason| NotText { line, reason })?;
+    }
+    Ok(text.into_owned())
+}
+
+/// Rejects a line, given with its end, that is valid UTF-8 but would be misread.
+///
+/// # Errors
+/// The reason, which does not quote the line.
+pub fn check_line(line: &str) -> Result<(), &'static str> {
+    check_characters(line)?;
+    if !line.ends_with('\n') && line.trim_end().contains('\r') {
+        return Err("the lines end in CR instead of LF or CRLF");
+    }
+    Ok(())
+}
+
+fn check_characters(line: &str) -> Result<(), &'static str> {
+    // Clojure prints a NUL within a string as it is.
+    let content = line.strip_suffix('\n').unwrap_or(line);
+    if content.starts_with('\0') || content.ends_with('\0') {
+        return Err("this has a NUL character, like UTF-16 without a byte order mark");
+    }
+    if line.starts_with('\u{feff}') {
+        return Err("this begins with a byte order mark, as if two files were joined here");
+    }
+    Ok(())
 }
 
 /// The content of a password file.
 #[derive(Default)]
 pub struct Passwords {
     /// One for each line that is neither blank nor a comment.
-    pub passwords: Vec<Vec<u8>>,
+    pub passwords: Vec<String>,
     /// The lines that are skipped or look like a mistake. No warning quotes its line.
     pub warnings: Vec<String>,
 }
@@ -57,35 +81,29 @@ impl Passwords {
     /// Parses a password file. A line that begins with `#`, after any white space, is a comment.
     ///
     /// # Errors
-    /// [`NotUtf16`]
-    pub fn parse(bytes: &[u8]) -> Result<Self, NotUtf16> {
-        let text = decode(bytes)?;
-        let end = if text.contains(&b'\n') { b'\n' } else { b'\r' };
+    /// [`NotText`]
+    pub fn parse(bytes: &[u8]) -> Result<Self, NotText> {
         let mut found = Self::default();
-        for (line, number) in text.split_inclusive(|byte| *byte == end).zip(1..) {
-            let line = line.strip_suffix(b"\n").unwrap_or(line);
-            // Concatenated files have a BOM in a later line.
-            found.add(number, without_bom(line.strip_suffix(b"\r").unwrap_or(line)));
+        for (line, number) in decode(bytes)?.split_terminator('\n').zip(1..) {
+            found.add(number, line.strip_suffix('\r').unwrap_or(line));
         }
         Ok(found)
     }
 
-    fn add(&mut self, number: usize, line: &[u8]) {
+    fn add(&mut self, number: usize, line: &str) {
         let mut warn = |what: &str| self.warnings.push(format!("line {number} {what}"));
-        let text = String::from_utf8_lossy(line);
         let is_invisible = |sign: char| sign.is_whitespace() || sign.is_control() || sign == '\u{feff}';
-        // UTF-16 that was appended to UTF-8 leaves a NUL next to each character.
-        let visible = text.trim_matches(is_invisible).replace('\0', "");
+        let visible = line.trim_matches(is_invisible);
         if visible.is_empty() {
             return warn("is blank, and is skipped");
         }
         if visible.starts_with('#') {
             return warn("is a comment, and is skipped");
         }
-        if visible != text {
+        if visible != line {
             warn("has white space at an end or control characters, which are part of the password");
         }
-        self.passwords.push(line.to_vec());
+        self.passwords.push(line.to_owned());
     }
 }
 
@@ -97,21 +115,19 @@ impl fmt::Debug for Passwords {
 
 #[cfg(test)]
 mod tests {
-    use super::{NotUtf16, Passwords};
+    use super::Passwords;
 
     #[test]
     fn each_line_is_a_password_unless_it_is_blank_or_a_comment() {
-        type Text = &'static [u8];
-        let cases: [(Text, &[Text], usize); 9] = [
+        let cases: [(&[u8], &[&str], usize); 8] = [
             (b"", &[], 0),
-            (b"old\r\nnew", &[b"old", b"new"], 0),
-            (b"old\rnew\r", &[b"old", b"new"], 0),
-            (b"#1\na # b\n\xfc\n", &[b"a # b", b"\xfc"], 1),
-            (b"\n \t\n\xc2\xa0\n#\n# a\n  #\tb\nold\n\x1a", &[b"old"], 7),
-            (b"old \n", &[b"old "], 1),
-            (b"\xef\xbb\xbf# a\n\xef\xbb\xbfold\n\xef\xbb\xbf\n", &[b"old"], 2),
-            (b"old\n#\0 \0a\0\r\0\n\0", &[b"old"], 2),
-            (b"\xff\xfe\xfc\0\n\0", &["ü".as_bytes()], 0),
+            (b"old\r\nnew", &["old", "new"], 0),
+            (b"old\r", &["old"], 0),
+            (b"#1\na # b\n", &["a # b"], 1),
+            (b"\n \t\n\xc2\xa0\n#\n# a\n  #\tb\nold\n\x1a", &["old"], 7),
+            (b"old \n", &["old "], 1),
+            (b"\xef\xbb\xbf# a\nold\n", &["old"], 1),
+            (b"\xff\xfe\xfc\0\n\0", &["ü"], 0),
         ];
         for (file, passwords, warnings) in cases {
             let found = Passwords::parse(file).unwrap();
@@ -121,9 +137,21 @@ mod tests {
     }
 
     #[test]
-    fn broken_utf16_and_utf32_are_rejected() {
-        for file in [&b"\xff\xfea\0b"[..], b"\xff\xfe\0\xd8a\0", b"\xff\xfe\0\0a\0\0\0"] {
-            assert_eq!(Passwords::parse(file).unwrap_err(), NotUtf16);
+    fn a_file_that_would_be_misread_is_rejected_at_its_line() {
+        let cases: [(&[u8], usize, &str); 8] = [
+            (b"old\n\xfc\n", 2, "not UTF-8"),
+            (b"\xff\xfea\0b", 1, "not UTF-8"),
+            (b"\xff\xfe\0\xd8a\0", 1, "not UTF-8"),
+            (b"\xff\xfe\0\0a\0\0\0", 1, "NUL"),
+            (b"a\0b\0", 1, "NUL"),
+            (b"old\n#\0 \0a\0\r\0\n\0", 2, "NUL"),
+            (b"old\n\xef\xbb\xbf# a\n", 2, "byte order mark"),
+            (b"old\rnew\r", 1, "end in CR"),
+        ];
+        for (file, line, reason) in cases {
+            let error = Passwords::parse(file).unwrap_err();
+            assert_eq!(error.line, line, "{}", file.escape_ascii());
+            assert!(error.reason.contains(reason), "{}: {error}", file.escape_ascii());
         }
     }
 }

@@ -21,7 +21,7 @@ fn inputs(corpus: &str) -> Vec<Input> {
         fs::read_to_string(directory.with_extension("hex")).expect("each target has a packed corpus");
     for (index, line) in packed.lines().enumerate() {
         let name = format!("corpus/{corpus}.hex:{}", index + 1);
-        let Some(bytes) = from_hex(line) else { panic!("{name} is not hexadecimal") };
+        let Ok(bytes) = hex::decode(line) else { panic!("{name} is not hexadecimal") };
         inputs.push(Input { name, bytes });
     }
 
@@ -33,11 +33,6 @@ fn inputs(corpus: &str) -> Vec<Input> {
         }
     }
     inputs
-}
-
-fn from_hex(line: &str) -> Option<Vec<u8>> {
-    let byte_at = |start| u8::from_str_radix(line.get(start..start + 2)?, 16).ok();
-    (0..line.len()).step_by(2).map(byte_at).collect()
 }
 
 /// Runs `target` on every input of its corpus, and names all inputs that fail.

@@ -1,6 +1,7 @@
 use core::{ops::Range, str::FromStr, time::Duration};
 
-use quorate_machine::{Chance, NodeId, Time};
+use quorate_machine::{Chance, NodeId, Time, settings};
+use serde::de::value::{self, StrDeserializer};
 use thiserror::Error;
 
 use crate::{
@@ -460,16 +461,9 @@ fn ppm(word: &str, max: u32) -> Option<u32> {
     word.strip_suffix("ppm")?.parse().ok().filter(|ppm| *ppm <= max)
 }
 
+/// Reads a duration as configuration files write it. Simulated time has 64 bits of nanoseconds.
 fn span(word: &str) -> Option<Duration> {
-    let digits = word.find(|c: char| !c.is_ascii_digit())?;
-    let (count, unit) = word.split_at_checked(digits)?;
-    let unit_nanos = match unit {
-        "ns" => 1,
-        "us" => 1_000,
-        "ms" => 1_000_000,
-        "s" => 1_000_000_000,
-        _ => return None,
-    };
-
-    count.parse::<u64>().ok()?.checked_mul(unit_nanos).map(Duration::from_nanos)
+    let span = settings::duration(StrDeserializer::<value::Error>::new(word)).ok()?;
+    let nanos = u64::try_from(span.as_nanos()).ok()?;
+    Some(Duration::from_nanos(nanos))
 }

@@ -1,26 +1,17 @@
 //! Splits a stream into numbered lines of a bounded length.
 
 use std::{
+    fmt,
     io::{self, BufRead, Read as _},
-    iter,
 };
 
-use super::{NOT_UTF8, stream};
+use quorate_tls::text::{NOT_UTF8, check_line};
+
 use crate::problem::LineError;
 
-/// The lines of a stream, without their ends. They continue after one that is too long or not UTF-8, and end
+/// The lines of a stream, without their ends. They continue after one that is too long or not text, and end
 /// after any other error.
-pub(super) fn lines<'a>(
-    source: impl BufRead + 'a,
-    bytes_max: usize,
-) -> Box<dyn Iterator<Item = Result<String, LineError>> + 'a> {
-    match stream(source) {
-        Ok(source) => Box::new(Lines { source, bytes_max, number: 0, is_in_long_line: false }),
-        Err(error) => Box::new(iter::once(Err(error))),
-    }
-}
-
-struct Lines<'a> {
+pub struct Lines<'a> {
     source: Box<dyn BufRead + 'a>,
     /// The limit of a line with its end.
     bytes_max: usize,
@@ -29,7 +20,11 @@ struct Lines<'a> {
     is_in_long_line: bool,
 }
 
-impl Lines<'_> {
+impl<'a> Lines<'a> {
+    pub fn new(source: impl BufRead + 'a, bytes_max: usize) -> Self {
+        Self { source: Box::new(source), bytes_max, number: 0, is_in_long_line: false }
+    }
+
     /// The next line with its end, or no bytes at the end of the stream.
     fn read(&mut self) -> io::Result<Vec<u8>> {
         if self.is_in_long_line {
@@ -62,18 +57,29 @@ impl Iterator for Lines<'_> {
     }
 }
 
+impl fmt::Debug for Lines<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Lines").field("number", &self.number).finish_non_exhaustive()
+    }
+}
+
 fn decode_line(bytes: &[u8]) -> Result<String, String> {
-    let text = std::str::from_utf8(bytes).map_err(|_| NOT_UTF8)?;
-    let line = text.lines().next().unwrap_or_default();
-    // Concatenated files have a byte order mark in a later line.
-    Ok(line.strip_prefix('\u{feff}').unwrap_or(line).to_owned())
+    // The decoder of a stream also puts this character in place of invalid UTF-16.
+    let text = String::from_utf8_lossy(bytes);
+    if text.contains(char::REPLACEMENT_CHARACTER) {
+        return Err(NOT_UTF8.to_owned());
+    }
+    check_line(&text)?;
+
+    let line = text.strip_suffix('\n').unwrap_or(&text);
+    Ok(line.strip_suffix('\r').unwrap_or(line).to_owned())
 }
 
 #[cfg(test)]
 mod tests {
     use std::io::{self, BufRead, BufReader, Read};
 
-    use super::lines;
+    use super::Lines;
 
     /// Fails at each read.
     struct Broken;
@@ -86,7 +92,7 @@ mod tests {
 
     /// The first lines and errors, with a limit of 8 bytes.
     fn first(count: usize, source: impl BufRead) -> Vec<String> {
-        let lines = lines(source, 8).take(count);
+        let lines = Lines::new(source, 8).take(count);
         lines.map(|line| line.unwrap_or_else(|error| format!("{}: {}", error.line, error.message))).collect()
     }
 
@@ -120,6 +126,5 @@ mod tests {
     fn a_line_end_may_arrive_in_two_reads() {
         let crlf = b"a\r".chain(&b"\n"[..]).chain(Broken);
         assert_eq!(first(1, BufReader::new(crlf)), ["a"], "the line does not wait for the end of the stream");
-        assert_eq!(first(9, b"a\r".chain(&b"b\r"[..])), ["a", "b"]);
     }
 }

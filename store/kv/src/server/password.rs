@@ -10,7 +10,7 @@ use std::{
     sync::{Arc, Mutex, MutexGuard, PoisonError},
 };
 
-use quorate_tls::text::{Passwords, without_bom};
+use quorate_tls::text::Passwords;
 use siphasher::sip128::{Hasher128 as _, SipHasher24};
 use thiserror::Error;
 
@@ -51,11 +51,13 @@ pub enum PasswordError {
         /// The file.
         path: PathBuf,
     },
-    /// The file begins like UTF-16, but is not valid UTF-16.
-    #[error("{} begins like UTF-16, but is not valid UTF-16: save it as UTF-8", path.display())]
+    /// The file is not text in UTF-8, or in UTF-16 with a byte order mark.
+    #[error("{}: {reason}: save the file as UTF-8", path.display())]
     Encoding {
         /// The file.
         path: PathBuf,
+        /// The line, and what is wrong with it.
+        reason: String,
     },
 }
 
@@ -70,7 +72,7 @@ impl Password {
 
     /// Reads a file with one password per line. All are valid, so a password can be rotated without downtime.
     ///
-    /// The file is UTF-8 or UTF-16, with or without a byte order mark. Blank lines, and those that begin
+    /// The file is UTF-8, or UTF-16 with a byte order mark. Blank lines, and those that begin
     /// with `#`, are skipped with a warning.
     ///
     /// The file is reloaded whenever a client authenticates. If it is missing or has no password, the
@@ -88,8 +90,7 @@ impl Password {
 
     pub(super) fn accepts(&self, given: &[u8]) -> bool {
         self.reload();
-        // A client that reads the file itself may take its byte order mark for a part of the password.
-        [given, without_bom(given)].iter().any(|given| self.state().valid.contains(&hash(self.hasher, given)))
+        self.state().valid.contains(&hash(self.hasher, given))
     }
 
     fn reload(&self) {
@@ -120,12 +121,14 @@ impl State {
     /// Replaces the valid passwords by those of this file, if it has any.
     fn update(&mut self, path: &Path, text: &[u8], hasher: SipHasher24) -> Result<(), PasswordError> {
         self.file_hash = Some(hash(hasher, text));
-        let found = Passwords::parse(text).map_err(|_| PasswordError::Encoding { path: path.to_owned() })?;
+        let found = Passwords::parse(text)
+            .map_err(|error| PasswordError::Encoding { path: path.to_owned(), reason: error.to_string() })?;
         for warning in &found.warnings {
             tracing::warn!("{}: {warning}", path.display());
         }
 
-        let valid: Vec<u128> = found.passwords.iter().map(|password| hash(hasher, password)).collect();
+        let valid: Vec<u128> =
+            found.passwords.iter().map(|password| hash(hasher, password.as_bytes())).collect();
         if valid.is_empty() {
             return Err(PasswordError::NotALine { path: path.to_owned() });
         }

@@ -32,6 +32,7 @@ pub(crate) async fn clients_change_from_one_password_to_the_next_while_the_node_
         ("", false, true),
         ("# old\n#\n \n", false, true),
         ("\u{feff}old\r\n", true, false),
+        ("new\n\u{feff}#old\n", true, false),
         ("\nnext\n\n", false, false),
     ] {
         std::fs::write(&file, text).unwrap();
@@ -44,7 +45,6 @@ pub(crate) async fn clients_change_from_one_password_to_the_next_while_the_node_
 
     std::fs::remove_file(&file).unwrap();
     expect(&mut connect(&node).await, b"AUTH next\r\n", b"+OK\r\n").await;
-    expect(&mut connect(&node).await, "AUTH \u{feff}next\r\n".as_bytes(), b"+OK\r\n").await;
     node.stop().await.unwrap();
 }
 

@@ -1,6 +1,6 @@
 //! Jepsen's histories in EDN, the data notation of Clojure.
 
-use alloc::{borrow::ToOwned as _, format, string::ToString as _, vec::Vec};
+use alloc::{borrow::ToOwned as _, collections::BTreeSet, format, string::ToString as _, vec::Vec};
 
 use clojure_reader::edn::{self, Edn};
 
@@ -9,8 +9,7 @@ use super::{Entry, FormatError, Mistake, Reader, Value, lines::newlines, nesting
 /// Reads a sequence of entries, or a single vector or list of them.
 pub(super) fn read(text: &str, reader: &mut Reader) -> Result<Vec<Entry>, FormatError> {
     nesting::check(text)?;
-    let text = numbers::without_suffixes(text);
-    let mut cursor = Cursor { rest: &text, line: 1 };
+    let mut cursor = Cursor { rest: text, line: 1 };
     let mut entries = Vec::new();
     cursor.skip_blank();
 
@@ -83,13 +82,12 @@ pub(super) fn value(text: &str) -> Result<Value, Mistake> {
 /// Reads one value, which may be followed by `end` and anything else. Also returns what follows.
 pub(super) fn value_before(text: &str, end: Option<char>) -> Result<(Value, &str), Mistake> {
     nesting::check(text).map_err(|error| error.mistake)?;
-    let without_suffixes = numbers::without_suffixes(text);
-    let (form, rest) = edn::read(&without_suffixes)
-        .map_err(|error| Mistake::Syntax(format!("invalid EDN: {:?}", error.code)))?;
+    let (form, rest) =
+        edn::read(text).map_err(|error| Mistake::Syntax(format!("invalid EDN: {:?}", error.code)))?;
 
     let is_followed_by_end = end.is_some_and(|end| rest.trim_start_matches(' ').starts_with(end));
     if rest.trim().is_empty() || is_followed_by_end {
-        Ok((convert(&form, 0)?, &text[text.len() - rest.trim_start().len()..]))
+        Ok((convert(&form, 0)?, rest.trim_start()))
     } else {
         Err(Mistake::Syntax("unexpected trailing text".to_owned()))
     }
@@ -98,6 +96,9 @@ pub(super) fn value_before(text: &str, end: Option<char>) -> Result<(Value, &str
 /// The tags that Jepsen's pairs of a key and a value may have, besides plain vectors.
 const TUPLE_TAGS: [&str; 3] =
     ["jepsen.independent/tuple", "clojure.lang.MapEntry", "jepsen.independent.Tuple"];
+
+/// How far the point of a decimal may be from its last digit, which may be one of many trailing zeros.
+const SCALE_MAX: u64 = 1_000;
 
 /// A position in the text.
 struct Cursor<'a> {
@@ -145,10 +146,24 @@ fn convert(form: &Edn<'_>, depth: usize) -> Result<Value, Mistake> {
         Edn::Bool(value) => Value::Bool(*value),
         Edn::Int(number) => Value::Int(*number),
         Edn::Double(number) => numbers::fraction(number.to_string())?,
+        Edn::BigInt(number) => {
+            Value::Int(number.try_into().map_err(|_| Mistake::Unsupported(form.to_string()))?)
+        }
+        Edn::BigDec(number) => {
+            // Written out, a number such as `1e999999999M` would fill the memory.
+            if number.fractional_digit_count().unsigned_abs() > SCALE_MAX {
+                return Err(Mistake::Unsupported(form.to_string()));
+            }
+            numbers::fraction(number.normalized().to_plain_string())?
+        }
         Edn::Str(text) => Value::Text(text.clone().into_owned()),
         Edn::Key(word) | Edn::Symbol(word) => Value::Word(word.clone().into_owned()),
         Edn::Vector(list) | Edn::List(list) => Value::List(list.iter().map(inner).collect::<Result<_, _>>()?),
-        Edn::Set(set) => Value::Set(set.iter().map(inner).collect::<Result<_, _>>()?),
+        Edn::Set(set) => {
+            // The EDN reader sorts `1N` after `2`, and distinguishes it from `1`.
+            let values = set.iter().map(inner).collect::<Result<BTreeSet<_>, _>>()?;
+            Value::Set(values.into_iter().collect())
+        }
         Edn::Map(map) => {
             let pair = |(key, value)| Ok((inner(key)?, inner(value)?));
             let mut pairs = map.iter().map(pair).collect::<Result<Vec<_>, Mistake>>()?;

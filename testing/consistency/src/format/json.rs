@@ -95,9 +95,12 @@ fn convert(json: Json) -> Result<Value, Mistake> {
     Ok(match json {
         Json::Null => Value::Nil,
         Json::Bool(value) => Value::Bool(value),
-        Json::Number(number) => number
-            .as_i64()
-            .map_or_else(|| numbers::fraction(number.to_string()), |number| Ok(Value::Int(number)))?,
+        Json::Number(number) => match (number.as_i64(), number.as_f64()) {
+            (Some(integer), _) => Value::Int(integer),
+            // `Number` prints small fractions with an exponent, and `f64` does not.
+            (None, Some(float)) if number.is_f64() => numbers::fraction(float.to_string())?,
+            (None, _) => return Err(Mistake::Unsupported(number.to_string())),
+        },
         Json::String(text) => Value::Text(text),
         Json::Array(list) => Value::List(list.into_iter().map(convert).collect::<Result<_, _>>()?),
         Json::Object(map) => {

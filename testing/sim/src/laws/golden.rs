@@ -36,11 +36,7 @@ impl Golden {
 
     /// Adds a sample: a name without a colon, and the value's current encoding.
     pub fn sample(mut self, name: impl Into<String>, bytes: impl AsRef<[u8]>) -> Self {
-        let mut hex = String::new();
-        for byte in bytes.as_ref() {
-            let _ = write!(hex, "{byte:02x}");
-        }
-        self.samples.push((name.into(), hex));
+        self.samples.push((name.into(), hex::encode(bytes)));
         self
     }
 
