@@ -351,21 +351,107 @@ fn invalid_lists_and_options_are_reported() {
     assert_rejected(&["place", "no-such-list", "key"], "no-such-list: ");
 }
 
+/// The replicas of some keys, and each node's share.
+fn placement(list: &str) -> String {
+    let replicas = ring(&["place", list, "--copies", "2", "user:1", "user:2", "user:3", "user:4"]);
+    replicas + &ring(&["balance", list])
+}
+
 #[test]
-fn lists_may_come_from_editors_and_spreadsheets() {
+fn lists_may_come_from_editors_spreadsheets_and_powershell() {
     let lists = Files::new();
-    let plain = lists.write("plain.txt", "cache-1 weight=2\ncache-2\n");
-    let keys = ["user:1", "user:2", "user:3", "user:4"];
-    let placed = ring(&[&["place", &plain], &keys[..]].concat());
+    let placed = placement(&lists.write("plain.txt", "cache-1 weight=2\n缓存\n"));
+    let formatted = "\u{feff}\r\nName    Weight\r\n----    ------\r\ncache-1      2\r\n缓存\r\n\r\n";
+    let wide: Vec<u8> = formatted.encode_utf16().flat_map(u16::to_le_bytes).collect();
+    assert_eq!(placement(&lists.write("wide.txt", wide)), placed);
 
     for (name, text) in [
-        ("marked.txt", "\u{feff}cache-1 weight=2\r\ncache-2\r\n"),
-        ("nodes.csv", "name,weight\ncache-1,2\ncache-2,1\n"),
-        ("nodes.toml", "\u{feff}[[node]]\nname = \"cache-1\"\nweight = 2\n[[node]]\nname = \"cache-2\"\n"),
+        ("marked.txt", "\u{feff}cache-1 weight=2\r\n缓存\r\n"),
+        ("nodes.csv", "name,weight\ncache-1,2\n缓存,1\n"),
+        ("mac.csv", "name,weight\rcache-1,2\r缓存,1"),
+        ("german.csv", ";;\r\nWeight;;Host Name\r\n2;;cache-1\r\n;;缓存\r\n;;\r\n"),
+        ("tabs.txt", "weight\tname\n2\t\"cache-1\"\n\t缓存\n"),
+        ("export.csv", "#TYPE Selected.Node\r\n\"Name\",\"Weight\"\r\n\"cache-1\",\"2\"\r\n\"缓存\",\r\n"),
+        ("numbers.txt", "Weight Host Name\n------ ---------\n     2 cache-1\n       缓存\n"),
+        ("nodes.toml", "\u{feff}[[node]]\nname = \"cache-1\"\nweight = 2\n[[node]]\nname = \"缓存\"\n"),
     ] {
-        let list = lists.write(name, text);
-        assert_eq!(ring(&[&["place", &list], &keys[..]].concat()), placed, "{name}");
+        assert_eq!(placement(&lists.write(name, text)), placed, "{name}");
     }
+}
+
+#[test]
+fn a_single_column_may_have_a_header_if_it_is_certainly_one() {
+    let lists = Files::new();
+    let placed = placement(&lists.write("plain.txt", "a\nb\n"));
+    for (name, text) in [
+        ("nodes.csv", "\"Name\"\r\n\"a\"\r\n\"b\"\r\n"),
+        ("export.txt", "#TYPE Selected.Node\r\n\"ComputerName\"\r\n\"a\"\r\n\"b\"\r\n"),
+        ("formatted.txt", "\nName\n----\na   \nb   \n\n"),
+        ("headless.csv", "a\nb\n"),
+    ] {
+        assert_eq!(placement(&lists.write(name, text)), placed, "{name}");
+    }
+}
+
+#[test]
+fn a_cell_may_contain_a_space_or_a_delimiter() {
+    let lists = Files::new();
+    let replicas = |name, text: &str| {
+        let list = lists.write(name, text);
+        ring(&["place", &list, "--copies", "2", "--even", "0", "k1", "k2", "k3", "k4", "k5", "k6"])
+    };
+    let toml = r#"node = [
+        { name = "a", in = ["New York", "r1"] },
+        { name = "b", in = ["New York", "r2"] },
+        { name = "c", in = ["Portland, OR; US", "r1"] },
+    ]"#;
+    let expected = replicas("nodes.toml", toml);
+
+    let csv = "in,name\nNew York/r1,a\nNew York / r2,b\n\"Portland, OR; US/r1\",c\n";
+    let formatted = "Name In\n---- --\na    New York/r1\nb    New York/r2\nc    Portland, OR; US/r1\n";
+    assert_eq!(replicas("nodes.csv", csv), expected);
+    assert_eq!(replicas("nodes.txt", formatted), expected);
+}
+
+#[test]
+fn a_line_that_may_be_no_node_is_rejected() {
+    let lists = Files::new();
+    for (list, error) in [
+        ("Servers\na\n", "line 1: \"Servers\" looks like a header"),
+        ("host\na\n", "line 1: \"host\" looks like a header"),
+        ("\"Host Name\"\na\n", "line 1: \"Host Name\" looks like a header"),
+        ("a\nhostname\n", "line 2: \"hostname\" looks like a header"),
+        ("Our caches\na\n", "if this line is a header or a title"),
+        ("alpha\n-----\nb\n", "line 2: \"-----\" looks like a rule"),
+        ("name,weight\n====,======\na,1\n", "line 2: \"====\" looks like a rule"),
+        ("[cache]\na\n", "line 1: \"[cache]\" looks like the name of a section"),
+        ("caches:\n  a\n", "line 1: \"caches:\" looks like the name of a section"),
+        ("name,weight\na,1\n[cache],\n", "line 3: \"[cache]\" looks like the name of a section"),
+        ("host,address\na,10.0.0.1\n", "line 1: the columns \"host\" and \"address\" may both be the name"),
+        ("host,in\na,x\nhost,in\n", "line 3: this line repeats the header"),
+        ("name,in\n\n# a\n\"a,x\nb,y\n", "line 4: a cell has a line break, or its quote is not closed"),
+        ("name,\na,2\n", "line 2: \"2\" is in a column without a heading"),
+        ("name,in\na,x # old\n", "line 2: \"x # old\" may end in a comment"),
+        ("name,in\n#N/A,x\n", "line 2: #N/A is the error of a formula"),
+        ("name,in\na,System.Object[]\n", "is an array of PowerShell"),
+        ("#TYPE System.String\n\"Length\"\n\"7\"\n", "line 2: the header has \"Length\""),
+        ("Name\n----\ncache-eu-w...\n", "line 3: \"cache-eu-w...\" is cut off"),
+        ("Name Weight In\n---- ------ --\na            2 x\n", "line 3: \"2 x\" is not aligned"),
+    ] {
+        let rejected = output(&["ring", "place", &lists.write("list.txt", list), "key"]);
+        assert_eq!(rejected.status.code(), Some(BAD_INPUT), "{list}");
+        assert_contains(&stderr(&rejected), error);
+    }
+}
+
+#[test]
+fn a_node_may_resemble_a_header_or_a_section() {
+    let lists = Files::new();
+    let list = "host\tweight=2 # its name, weight\nserver\nServers weight=1\n[::1]\n[::1]:6379\nfe80::\n";
+    let placed = ring(&["place", &lists.write("list.txt", list), "key", "--copies", "6"]);
+    let mut names: Vec<_> = placed.split_whitespace().skip(1).collect();
+    names.sort_unstable();
+    assert_eq!(names, ["Servers", "[::1]", "[::1]:6379", "fe80::", "host", "server"]);
 }
 
 #[test]
@@ -423,8 +509,8 @@ fn rings_and_plans_past_a_limit_are_rejected_before_they_are_built() {
 #[test]
 fn byte_order_marks_do_not_rename_nodes() {
     let lists = Files::new();
-    let joined = lists.write("joined.txt", FOUR_NODES.replace("cache-3", "\u{feff}cache-3"));
-    assert_eq!(ring(&["balance", &joined]), ring(&["balance", &lists.write("four.txt", FOUR_NODES)]));
+    let joined = output(&["ring", "balance", &lists.write("joined.txt", "a\n\u{feff}b\n")]);
+    assert_contains(&stderr(&joined), "line 2: this begins with a byte order mark");
     let glued = output(&["ring", "balance", &lists.write("glued.txt", "a\nb\u{feff}c\n")]);
     assert_contains(&stderr(&glued), "line 2: \"b\\u{feff}c\" contains an invisible");
 }
