@@ -1,6 +1,6 @@
 //! The receiver's side of a transfer.
 
-use alloc::{boxed::Box, vec, vec::Vec};
+use alloc::{boxed::Box, sync::Arc, vec, vec::Vec};
 use core::{
     hash::{Hash, Hasher},
     time::Duration,
@@ -138,7 +138,7 @@ impl Download {
         }
     }
 
-    fn take_next(&mut self) -> Option<Delta> {
+    fn take_next(&mut self) -> Option<Arc<Delta>> {
         let rest = self.rest()?;
         let entry = self.early.pop_if(|chunk| chunk.interval.after <= rest.after)?;
         Some(entry.changes)
@@ -239,7 +239,7 @@ impl Store {
         slot: usize,
         round: u64,
         resent: Option<Resent>,
-        chunk: &Delta,
+        chunk: &Arc<Delta>,
         out: &mut OutboxOf<Self>,
     ) {
         let Some(download) = &mut self.download else { return };
@@ -302,7 +302,7 @@ impl Store {
         }
     }
 
-    fn receive_chunk(&mut self, now: Time, chunk: Delta, out: &mut OutboxOf<Self>) {
+    fn receive_chunk(&mut self, now: Time, chunk: Arc<Delta>, out: &mut OutboxOf<Self>) {
         let has_base_state = self.has_base_state(&chunk);
         let Some(download) = &mut self.download else { return };
         let Some(rest) = download.rest() else { return };
@@ -343,7 +343,7 @@ impl Store {
         }
     }
 
-    fn accept_chunk(&mut self, now: Time, chunk: Delta, out: &mut OutboxOf<Self>) {
+    fn accept_chunk(&mut self, now: Time, chunk: Arc<Delta>, out: &mut OutboxOf<Self>) {
         let Some(mut download) = self.download.take() else { return };
         let from = self.peers[download.slot].id;
         download.stage = if chunk.upto().is_some() {

@@ -3,7 +3,7 @@
 //! Each peer is asked for whatever its own messages depend on, unless enough others are (`sources.rs`). So the
 //! progress between two nodes depends on a third one only briefly, and in a cluster of three not at all.
 
-use alloc::vec::Vec;
+use alloc::{sync::Arc, vec::Vec};
 use core::time::Duration;
 
 use quorate_machine::{OutboxOf, Time};
@@ -198,7 +198,7 @@ impl Store {
         now: Time,
         slot: usize,
         resent: Resent,
-        changes: Delta,
+        changes: Arc<Delta>,
         out: &mut OutboxOf<Self>,
     ) {
         let Some(interval) = Interval::of_push(&changes) else { return };
@@ -234,7 +234,7 @@ impl Store {
         &mut self,
         now: Time,
         interval: Interval,
-        changes: Delta,
+        changes: Arc<Delta>,
         out: &mut OutboxOf<Self>,
     ) -> bool {
         if self.has_base_state(&changes) {

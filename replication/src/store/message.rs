@@ -1,4 +1,4 @@
-use alloc::boxed::Box;
+use alloc::{boxed::Box, sync::Arc};
 
 use bytes::Bytes;
 
@@ -16,7 +16,7 @@ const DELTA_OVERHEAD: usize = 256;
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Message {
     /// Pushes the sender's new writes to a replica, or its clock for a read repair.
-    Tell(Delta),
+    Tell(Arc<Delta>),
     /// Acknowledges writes.
     Have {
         /// The writes that the sender has on disk.
@@ -40,11 +40,13 @@ pub enum Message {
         /// towards a read quorum.
         vouches: bool,
         /// What the requester lacks, or no keys if it has requested only the clock.
-        changes: Delta,
+        changes: Arc<Delta>,
     },
 }
 
 /// A delta: the keys that changed between two states of the sender, with their versions in the later state.
+///
+/// It is large, so messages and records share it through an [`Arc`], which is not part of their encoding.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[cfg_attr(feature = "serde", serde(rename = "Changes"))]
@@ -74,8 +76,8 @@ pub struct Chunk {
 
 impl Delta {
     /// A delta without keys, whose base state is the sender's whole state.
-    pub(crate) fn clock_only(seen: Clock) -> Self {
-        Self { since: Some(seen.clone()), seen, ..Self::default() }
+    pub(crate) fn clock_only(seen: Clock) -> Arc<Self> {
+        Arc::new(Self { since: Some(seen.clone()), seen, ..Self::default() })
     }
 
     /// The approximate size in memory.

@@ -1,4 +1,4 @@
-use alloc::vec::Vec;
+use alloc::{sync::Arc, vec::Vec};
 
 use bytes::Bytes;
 use quorate_machine::NodeId;
@@ -38,7 +38,7 @@ pub enum Record {
         /// Whether they are the response to a request of the running process.
         is_answer: bool,
         /// The changes.
-        changes: Delta,
+        changes: Arc<Delta>,
     },
     /// Purges the tombstones of one origin, which all nodes have seen.
     Purged {

@@ -1,6 +1,6 @@
 //! Keeps recent pushes of all nodes, and responds to requests for gaps.
 
-use alloc::vec::Vec;
+use alloc::{sync::Arc, vec::Vec};
 use core::time::Duration;
 
 use quorate_machine::{OutboxOf, Time};
@@ -23,7 +23,7 @@ const BATCHES_MAX: usize = 16;
 
 impl Store {
     /// Keeps a push that is durable on this node.
-    pub(crate) fn remember(&mut self, now: Time, changes: Delta) {
+    pub(crate) fn remember(&mut self, now: Time, changes: Arc<Delta>) {
         let Some(interval) = Interval::of_push(&changes) else { return };
         let is_needed =
             self.peers.iter().any(|peer| peer.id != interval.origin.node && !peer.has_all_of(interval));

@@ -1,6 +1,7 @@
 //! Transfers whose chunks are lost, late, reordered or duplicated.
 
 use core::time::Duration;
+use std::sync::Arc;
 
 use bytes::Bytes;
 use quorate_replication::{
@@ -239,7 +240,8 @@ fn chunks_that_wait_for_a_lost_one_take_bounded_memory() {
     for mut chunk in lab.flight.split_off(1) {
         let Message::Answer { changes, .. } = &mut chunk.message else { panic!("it is no chunk") };
         let version = Version { value: value.clone(), ..changes.keys[0].versions[0] };
-        changes.keys = Few::one(Change { versions: Few::one(version), ..changes.keys[0].clone() });
+        Arc::make_mut(changes).keys =
+            Few::one(Change { versions: Few::one(version), ..changes.keys[0].clone() });
         lab.receive(1, 2, chunk.message);
     }
     assert_eq!(lab.status(2).counters.dropped, 9 - 4);
