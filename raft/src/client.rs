@@ -7,6 +7,7 @@
 //! | `forward.rs` | how a follower passes proposals to the leader, which appends them at most once |
 //! | `read_index.rs` | linearizable reads by `ReadIndex` |
 //! | `reads.rs` | the reads that wait, sorted by what they wait for |
+//! | `sequence_map.rs` | their requests by number |
 //! | `lease.rs` | reads without a quorum round trip |
 //! | `timeout.rs` | how long commands wait for their outcome |
 
@@ -15,4 +16,5 @@ mod lease;
 pub(crate) mod propose;
 pub(crate) mod read_index;
 pub(crate) mod reads;
+mod sequence_map;
 mod timeout;
