@@ -167,7 +167,7 @@ impl Membership {
         let differs = |bucket: usize| checksums.get(bucket) != self.table.checksums().get(bucket);
         // Large tables take several rounds, so each round starts at a random row.
         let begin = cx.random_index(self.table.len());
-        let (live, mut gone): (Vec<&Row>, Vec<&Row>) = self
+        let (mut live, mut gone): (Vec<&Row>, Vec<&Row>) = self
             .table
             .rows_of_buckets(begin, differs)
             .filter(|row| self.stale.can_vouch_for(row))
@@ -181,7 +181,15 @@ impl Membership {
         }
 
         let mut pages = Vec::new();
-        let has_all_live = self.fill_pages(cx, &mut pages, &live, PAGES);
+        let mut has_all_live = self.fill_pages(cx, &mut pages, &live, PAGES);
+        if !has_all_live {
+            // Send whole buckets instead. Those then match, so that no later round repeats their rows.
+            let first = live[0].bucket();
+            live.sort_by_key(|row| (row.bucket() + BUCKETS - first) % BUCKETS);
+            pages.clear();
+            has_all_live = self.fill_pages(cx, &mut pages, &live, PAGES);
+        }
+
         let pages_max = PAGES.max(pages.len() + DEPARTED_PAGES_MIN);
         self.fill_pages(cx, &mut pages, &gone, pages_max);
 

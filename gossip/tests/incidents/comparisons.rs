@@ -3,12 +3,12 @@
 use std::collections::BTreeSet;
 
 use quorate_gossip::{
-    Gossip, Message, Stepper,
+    Builder, Gossip, Message, NodeId, Seed, Stepper, Time,
     message::{Body, Status},
 };
 
 use super::with_status;
-use crate::driver::{lan, member_among, node_among, receive_at, receive_from, sent_at, up};
+use crate::driver::{at, lan, member_among, node_among, receive_at, receive_from, sent_at, sent_to, up};
 
 #[test]
 pub(crate) fn a_joining_node_gets_all_members_in_one_response_after_many_departures() {
@@ -97,6 +97,29 @@ fn a_large_table_is_truncated_and_only_the_last_message_says_so() {
 
     let for_empty_table = compare(&mut node, vec![0; 64]);
     assert!(for_empty_table.len() < response.len(), "a node without members need not learn who has left");
+}
+
+/// A bucket differs until the joining node has all of its rows, and may be sent again until then.
+#[test]
+fn a_node_that_joins_a_large_group_receives_few_rows_twice() {
+    let mut member = member_among(4_000);
+    let builder = Builder::lan(NodeId(5_000), "5000");
+    let mut joining =
+        Stepper::new(builder.start(Seed::from_parts(2, 0), Time::ZERO).expect("valid settings"));
+    joining.receive(at(0), NodeId(1), compare(&mut member, vec![0; 64]).remove(0));
+
+    let mut rows = 0;
+    while let Some(request) = sent_at(&mut joining, 0).into_iter().find(|it| matches!(it.body, Body::Sync(_)))
+    {
+        member.receive(at(100), NodeId(5_000), request);
+        for (_, response) in sent_to(&mut member, 100).into_iter().filter(|(to, _)| *to == 5_000) {
+            rows += response.updates.len();
+            joining.receive(at(0), NodeId(1), response);
+        }
+    }
+
+    assert_eq!(joining.machine().peers().count(), 4_001);
+    assert!(rows < 4_400, "{rows} rows");
 }
 
 #[test]
