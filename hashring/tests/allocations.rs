@@ -39,6 +39,11 @@ fn main() -> ExitCode {
         test("a_list_of_nodes_builds_the_table_once", a_list_of_nodes_builds_the_table_once),
         test("replicas_of_a_map_allocate_only_the_result", replicas_of_a_map_allocate_only_the_result),
         test("live_replicas_cost_the_same_for_each_change", live_replicas_cost_the_same_for_each_change),
+        test(
+            "removing_a_node_costs_about_as_much_as_a_build",
+            removing_a_node_costs_about_as_much_as_a_build,
+        ),
+        test("replacing_a_node_is_linear_in_the_slots", replacing_a_node_is_linear_in_the_slots),
         #[cfg(target_os = "linux")]
         test("tokens_beyond_the_memory_are_rejected", run_with_little_memory),
     ];
@@ -296,6 +301,33 @@ fn live_replicas_cost_the_same_for_each_change() {
     let last = plan.changes().len() - 1;
     assert!(last > 50, "{last}");
     assert_eq!(cost(last), cost(0));
+}
+
+/// Each search for a chain of moves lists the slots that it visits, so the allocated bytes count them.
+fn removing_a_node_costs_about_as_much_as_a_build() {
+    let build = bytes(|| slots_in_zones(10_000, 100));
+
+    let table = slots_in_zones(10_000, 100);
+    let rest = nodes(99);
+    let removal = bytes(|| table.retargeted_evenly(&rest).expect("enough nodes stay"));
+    assert!(removal < 3 * build, "{removal} bytes, and {build} for a build");
+}
+
+/// The new node is in another zone than the old one, so many replicas need a chain of moves.
+fn replacing_a_node_is_linear_in_the_slots() {
+    let mut replaced = nodes(7);
+    replaced.remove("node-0").expect("a node");
+
+    let [small, large] = [128, 1_024].map(|count| {
+        let table = slots_in_zones(count, 6);
+        bytes(|| table.retargeted_evenly(&replaced).expect("enough nodes stay"))
+    });
+    assert!(large < 12 * small, "eight times the slots take {large} bytes instead of {small}");
+}
+
+fn slots_in_zones(count: u32, node_count: u32) -> Slots {
+    let spec = SlotSpec { count, copies: 3, apart: Some(0), ..SlotSpec::default() };
+    Slots::new(spec).expect("few").with_nodes(nodes(node_count))
 }
 
 /// The number of bytes that the result of `make` uses.

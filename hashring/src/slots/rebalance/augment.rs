@@ -1,14 +1,9 @@
 //! Chains of moves, for replicas that no single move can place: one node gives a replica to a second, which
 //! gives a replica of another slot to a third.
 
-use alloc::{
-    collections::{BTreeMap, BTreeSet},
-    vec,
-    vec::Vec,
-};
-use core::cmp::Reverse;
+use alloc::{collections::BTreeMap, vec, vec::Vec};
 
-use super::{Rank, Rebalancer};
+use super::{Rank, Rebalancer, candidates::Candidates};
 
 /// The cheapest way to reach a node: how many more replicas end up on nodes that did not have them before,
 /// the number of moves, and the previous node.
@@ -27,9 +22,17 @@ struct Hop {
     slot: usize,
 }
 
-/// The unpinned slots, grouped by their nodes now and before. All slots of a group offer the same moves, and a search
-/// prefers the first, so it can skip the others. In a small cluster, the groups are far fewer than the slots.
-type Groups = BTreeMap<[Vec<Rank>; 2], BTreeSet<usize>>;
+/// One round of a search, which extends the paths that the last round has found by one move.
+struct Round<'a> {
+    /// The number of moves of those paths.
+    moves: u32,
+    before: &'a [Option<Reached>],
+    reached: &'a mut [Option<Reached>],
+    /// For each cost, the failure domains to which this round has found no move of that cost yet. These are
+    /// all domains if the cost has no entry.
+    blocked: BTreeMap<i64, Vec<u32>>,
+    has_changed: bool,
+}
 
 impl Reached {
     const START: Self = Self { cost: 0, moves: 0, by: None };
@@ -50,27 +53,12 @@ impl Rebalancer {
             return;
         }
 
-        let mut groups = Groups::new();
-        for slot in (0..self.slots.len()).filter(|&slot| !self.is_pinned(slot)) {
-            self.group_of_slot(&mut groups, slot).insert(slot);
-        }
-
+        let mut candidates = Candidates::new(self);
         for _ in 0..lacking {
-            let mut slots: Vec<usize> = groups.values().filter_map(BTreeSet::first).copied().collect();
-            slots.sort_unstable();
-
-            let reached = self.reach(&slots);
+            let reached = self.reach(&candidates.slots(self));
             let Some(end) = self.cheapest_end(&reached) else { return };
-            self.walk_back(&reached, end, &mut groups);
+            self.walk_back(&reached, end, &mut candidates);
         }
-    }
-
-    fn group_of_slot<'a>(&self, groups: &'a mut Groups, slot: usize) -> &'a mut BTreeSet<usize> {
-        let mut nodes = [self.slots.of(slot).to_vec(), self.before.of(slot).to_vec()];
-        for list in &mut nodes {
-            list.sort_unstable();
-        }
-        groups.entry(nodes).or_default()
     }
 
     /// The node with a deficit that has the cheapest path. Ties go to the fewest moves, then to the first
@@ -92,59 +80,83 @@ impl Rebalancer {
             }
         }
 
-        for _ in 0..=self.want.len() {
-            // Nodes with the highest cost, or without a path, come first.
+        for moves in (0..).take(self.want.len() + 1) {
             let before = reached.clone();
-            let mut order: Vec<Rank> = (0..).take(before.len()).collect();
-            order.sort_by_key(|&rank| path_to(&before, rank).map(|path| Reverse((path.cost, path.moves))));
-
-            let mut has_changed = false;
+            let blocked = BTreeMap::new();
+            let mut round =
+                Round { moves, before: &before, reached: &mut reached, blocked, has_changed: false };
             for &slot in slots {
-                has_changed |= self.relax(slot, &mut reached, &before, &order);
+                self.relax(slot, &mut round);
             }
-            if !has_changed {
+            if !round.has_changed {
                 break;
             }
         }
         reached
     }
 
-    /// Tries the moves of one slot that could shorten a path: to nodes that had the slot before, and to nodes
-    /// whose current path costs more than a move to a new node. Returns whether any path got shorter.
-    fn relax(
-        &self,
-        slot: usize,
-        reached: &mut [Option<Reached>],
-        before: &[Option<Reached>],
-        order: &[Rank],
-    ) -> bool {
-        // A move starts at a missing replica, or at a node that has the slot and was reached before.
+    /// Tries the moves of one slot. A move starts at a missing replica, or at a node that the last round has reached.
+    fn relax(&self, slot: usize, round: &mut Round<'_>) {
         let replicas = self.slots.of(slot);
-        let missing = if replicas.len() < self.copies { Some((None, Reached::START)) } else { None };
-        let held = replicas.iter().filter_map(|&rank| Some((Some(rank), path_to(before, rank)?)));
+        if round.moves == 0 && replicas.len() < self.copies {
+            self.extend_path(Reached::START, Hop { from: None, slot }, round);
+        }
 
-        let mut has_changed = false;
-        for (from, path) in missing.into_iter().chain(held) {
-            // Taking a replica away from a node refunds what it cost to put it there.
-            let cost = path.cost - from.map_or(0, |rank| self.cost_on(slot, rank));
-            let to_new_node = Reached { cost: cost + 1, moves: path.moves + 1, by: Some(Hop { from, slot }) };
-            let worse = order.iter().take_while(|&&to| to_new_node.is_better_than(path_to(before, to)));
-
-            for &to in self.before.of(slot).iter().chain(worse) {
-                let shares_domain = self.has_group(slot, self.group_of(to), from);
-                if shares_domain || Some(to) == from || self.is_draining(to) {
-                    continue;
-                }
-
-                let Some(known) = reached.get_mut(to as usize) else { continue };
-                let candidate = Reached { cost: cost + self.cost_on(slot, to), ..to_new_node };
-                if candidate.is_better_than(*known) {
-                    *known = Some(candidate);
-                    has_changed = true;
-                }
+        for &rank in replicas {
+            if let Some(path) = path_to(round.before, rank)
+                && path.moves == round.moves
+            {
+                self.extend_path(path, Hop { from: Some(rank), slot }, round);
             }
         }
-        has_changed
+    }
+
+    /// Tries to move one replica to the nodes that had its slot before, and to all others.
+    fn extend_path(&self, path: Reached, hop: Hop, round: &mut Round<'_>) {
+        // Taking a replica away from a node refunds what it cost to put it there.
+        let cost = path.cost - hop.from.map_or(0, |rank| self.cost_on(hop.slot, rank));
+
+        let to_old_node = Reached { cost, moves: path.moves + 1, by: Some(hop) };
+        for &to in self.before.of(hop.slot) {
+            self.try_move(to, to_old_node, hop, round);
+        }
+
+        let to_new_node = Reached { cost: cost + 1, ..to_old_node };
+        if self.unblocks_a_group(to_new_node.cost, hop, round) {
+            for to in (0..).take(self.want.len()) {
+                self.try_move(to, to_new_node, hop, round);
+            }
+        }
+    }
+
+    /// Notes the failure domains to which a replica can move, and returns whether the round had no move of this cost
+    /// to one of them. That happens at most once per replica of a slot, since each time fewer domains stay blocked.
+    fn unblocks_a_group(&self, cost: i64, Hop { from, slot }: Hop, round: &mut Round<'_>) -> bool {
+        let Some(blocked) = round.blocked.get_mut(&cost) else {
+            let others = self.slots.of(slot).iter().filter(|&&rank| Some(rank) != from);
+            round.blocked.insert(cost, others.map(|&rank| self.group_of(rank)).collect());
+            return true;
+        };
+
+        let count = blocked.len();
+        blocked.retain(|&group| self.has_group(slot, group, from));
+        blocked.len() < count
+    }
+
+    /// Records a path to a node if it is the cheapest so far, and if its last move is allowed.
+    fn try_move(&self, to: Rank, path: Reached, Hop { from, slot }: Hop, round: &mut Round<'_>) {
+        let Some(known) = round.reached.get_mut(to as usize) else { return };
+        if !path.is_better_than(*known) {
+            return;
+        }
+
+        let shares_domain = self.has_group(slot, self.group_of(to), from);
+        if shares_domain || Some(to) == from || self.is_draining(to) {
+            return;
+        }
+
+        *known = Some(path);
+        round.has_changed = true;
     }
 
     /// A node whose target is 0 is not used as an intermediate step either.
@@ -158,7 +170,7 @@ impl Rebalancer {
     }
 
     /// Makes the moves of the path to `end`, the last one first.
-    fn walk_back(&mut self, reached: &[Option<Reached>], end: Rank, groups: &mut Groups) {
+    fn walk_back(&mut self, reached: &[Option<Reached>], end: Rank, candidates: &mut Candidates) {
         self.adjust(end, 1);
         let mut to = end;
         for _ in 0..=reached.len() {
@@ -166,9 +178,9 @@ impl Rebalancer {
                 self.adjust(to, -1);
                 return;
             };
-            self.group_of_slot(groups, slot).remove(&slot);
+            candidates.before_move(self, slot);
             self.slots.put(slot, from, to);
-            self.group_of_slot(groups, slot).insert(slot);
+            candidates.after_move(self, slot);
 
             let Some(from) = from else { return };
             to = from;
