@@ -39,10 +39,7 @@ fn main() -> ExitCode {
         test("a_list_of_nodes_builds_the_table_once", a_list_of_nodes_builds_the_table_once),
         test("replicas_of_a_map_allocate_only_the_result", replicas_of_a_map_allocate_only_the_result),
         test("live_replicas_cost_the_same_for_each_change", live_replicas_cost_the_same_for_each_change),
-        test(
-            "removing_a_node_costs_about_as_much_as_a_build",
-            removing_a_node_costs_about_as_much_as_a_build,
-        ),
+        test("removing_a_node_costs_less_than_a_build", removing_a_node_costs_less_than_a_build),
         test("replacing_a_node_is_linear_in_the_slots", replacing_a_node_is_linear_in_the_slots),
         #[cfg(target_os = "linux")]
         test("tokens_beyond_the_memory_are_rejected", run_with_little_memory),
@@ -304,13 +301,13 @@ fn live_replicas_cost_the_same_for_each_change() {
 }
 
 /// Each search for a chain of moves lists the slots that it visits, so the allocated bytes count them.
-fn removing_a_node_costs_about_as_much_as_a_build() {
+fn removing_a_node_costs_less_than_a_build() {
     let build = bytes(|| slots_in_zones(10_000, 100));
 
     let table = slots_in_zones(10_000, 100);
     let rest = nodes(99);
     let removal = bytes(|| table.retargeted_evenly(&rest).expect("enough nodes stay"));
-    assert!(removal < 3 * build, "{removal} bytes, and {build} for a build");
+    assert!(removal < build, "{removal} bytes, and {build} for a build");
 }
 
 /// The new node is in another zone than the old one, so many replicas need a chain of moves.
