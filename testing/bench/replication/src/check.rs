@@ -1,6 +1,6 @@
 //! Checks that the writes of an entrant reach all its replicas.
 
-use crate::{KEYS, crdt::Maps, quorate::Writer};
+use crate::{KEYS, cluster::Writer, crdt::Maps, minimal, quorate};
 
 /// Three replicas of a map.
 pub(crate) trait Replicas {
@@ -13,8 +13,11 @@ pub(crate) trait Replicas {
 
 /// Checks each way to write that is measured.
 pub(crate) fn check_entrants() {
-    for mut writer in Writer::all() {
+    for mut writer in quorate::writers() {
         check("quorate", &mut writer);
+    }
+    for cluster in [minimal::cluster(), minimal::cluster().with_encoding()] {
+        check("the minimal program", &mut Writer { cluster, request: (), batch: 1 });
     }
     check("crdts", &mut Maps::new(KEYS));
 }
@@ -47,7 +50,7 @@ mod tests {
     }
 
     #[test]
-    fn both_crates_pass_the_check() {
+    fn all_entrants_pass_the_check() {
         check_entrants();
     }
 

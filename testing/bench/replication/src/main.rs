@@ -1,5 +1,5 @@
-//! Counts the instructions of requests to three in-memory replicas, compared with the maps of crdts, and the bytes of
-//! anti-entropy. Prints Markdown. Start it with `replication.sh`.
+//! Counts the instructions of requests to three in-memory replicas, compared with a minimal program and with the maps
+//! of crdts, and the bytes of anti-entropy. Prints Markdown. Start it with `replication.sh`.
 #![expect(clippy::print_stdout, reason = "it prints figures")]
 
 // The library of this file depends on all peers, which take minutes to build.
@@ -7,7 +7,9 @@
 #[expect(unreachable_pub, reason = "that library exports it")]
 mod callgrind;
 mod check;
+mod cluster;
 mod crdt;
+mod minimal;
 mod quorate;
 
 use std::{alloc::System, env, error::Error, io};
@@ -18,7 +20,7 @@ use stats_alloc::{INSTRUMENTED_SYSTEM, Region, StatsAlloc};
 use crate::{
     callgrind::{Callgrind, counted},
     check::check_entrants,
-    quorate::{Nodes, Request},
+    quorate::{Request, encoded, one_origin, three_origins},
 };
 
 #[global_allocator]
@@ -35,10 +37,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     check_entrants();
 
     println!("| request | batch | instructions | allocations per 1,000 |\n|---|---:|---:|---:|");
-    let one_origin: fn() -> Nodes = || Nodes::new(KEYS);
-    let three_origins: fn() -> Nodes = || Nodes::new(KEYS).with_three_origins();
-    let encoded: fn() -> Nodes = || Nodes::new(KEYS).with_three_origins().with_encoding();
-    let kinds = [
+    let kinds: [(_, _, fn() -> _); _] = [
         ("write at `Majority`", Request::Write(Copies::Majority), one_origin),
         ("the same with three origins", Request::Write(Copies::Majority), three_origins),
         ("the same with three origins, encoded", Request::Write(Copies::Majority), encoded),
@@ -46,12 +45,20 @@ fn main() -> Result<(), Box<dyn Error>> {
         ("read at `Majority`", Request::Read(Copies::Majority), one_origin),
         ("read at `One`", Request::Read(Copies::One), one_origin),
     ];
-    for (name, request, new_nodes) in kinds {
+    for (name, request, new_cluster) in kinds {
         for batch in BATCHES {
-            let mut nodes = new_nodes();
-            nodes.run(Request::Write(Copies::All), KEYS, 1);
-            print_row(name, batch, &mut callgrind, &mut || nodes.run(request, REQUESTS, batch))?;
+            let mut cluster = new_cluster();
+            cluster.run(Request::Write(Copies::All), KEYS, 1);
+            print_row(name, batch, &mut callgrind, &mut || cluster.run(request, REQUESTS, batch))?;
         }
+    }
+
+    let minimal = [
+        ("write to the minimal program", minimal::cluster()),
+        ("the same, encoded", minimal::cluster().with_encoding()),
+    ];
+    for (name, mut cluster) in minimal {
+        print_row(name, 1, &mut callgrind, &mut || cluster.run((), REQUESTS, 1))?;
     }
 
     let mut maps = crdt::Maps::new(KEYS);
@@ -64,7 +71,8 @@ fn main() -> Result<(), Box<dyn Error>> {
     Ok(())
 }
 
-/// Measures `work`, which makes [`REQUESTS`] requests, after one run to warm up.
+/// Measures `work`, which makes [`REQUESTS`] requests, after one run to warm up. That run lasts until the store frees
+/// as many pushes as it keeps.
 fn print_row(name: &str, batch: u64, callgrind: &mut Callgrind, work: &mut dyn FnMut()) -> io::Result<()> {
     work();
 
