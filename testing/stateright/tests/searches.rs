@@ -1,4 +1,4 @@
-//! Complete searches from a settled cluster. `docs/testing.md` lists their bounds and their numbers of states.
+//! Complete searches from a settled cluster. The package's README lists their bounds.
 
 use quorate_replication::store::Copies::{All, Majority, One};
 use quorate_stateright::{Budget, Check, Scope};
