@@ -154,7 +154,12 @@ fn convert(form: &Edn<'_>, depth: usize) -> Result<Value, Mistake> {
             if number.fractional_digit_count().unsigned_abs() > SCALE_MAX {
                 return Err(Mistake::Unsupported(form.to_string()));
             }
-            numbers::fraction(number.normalized().to_plain_string())?
+
+            let text = number.normalized().to_plain_string();
+            match text.parse() {
+                Ok(integer) => Value::Int(integer),
+                Err(_) => numbers::fraction(text)?,
+            }
         }
         Edn::Str(text) => Value::Text(text.clone().into_owned()),
         Edn::Key(word) | Edn::Symbol(word) => Value::Word(word.clone().into_owned()),

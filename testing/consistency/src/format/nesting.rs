@@ -1,13 +1,16 @@
-//! Limits the nesting of EDN before it is parsed. For deep forms, the EDN reader would allocate many times
-//! the size of the text, and dropping them would overflow the stack.
+//! Limits the nesting and the numbers of EDN before it is parsed. For deep forms, the EDN reader would allocate
+//! many times the size of the text, and dropping them would overflow the stack.
 
-use alloc::vec::Vec;
+use alloc::{format, vec::Vec};
 
 use super::{FormatError, Mistake, lines::Lines};
 
 /// How many brackets and tags may be open at once. This is more than a value may have, because an entry may
 /// also contain other data.
 const OPEN_MAX: usize = 1024;
+
+/// The length of the longest number. The EDN reader needs quadratic time for its digits.
+const NUMBER_BYTES_MAX: usize = 1024;
 
 /// A construct that the EDN reader has begun, and that a later token ends.
 #[derive(PartialEq)]
@@ -19,7 +22,7 @@ enum Open {
     Discard,
 }
 
-/// Splits the text into tokens as the EDN reader does, and rejects it if too much is open.
+/// Splits the text into tokens as the EDN reader does, and rejects it if too much is open or a number is too long.
 pub(super) fn check(text: &str) -> Result<(), FormatError> {
     let mut open = Vec::new();
     let mut rest = text;
@@ -38,6 +41,13 @@ pub(super) fn check(text: &str) -> Result<(), FormatError> {
         open.extend(opened);
         if open.len() > OPEN_MAX {
             return Err(FormatError { line: Lines::new(text).of(rest), mistake: Mistake::Deep });
+        }
+
+        let token = &rest[..rest.len() - next.len()];
+        if token.len() > NUMBER_BYTES_MAX && is_number(token) {
+            let start = &token[..token.floor_char_boundary(20)];
+            let mistake = Mistake::Unsupported(format!("{start}…"));
+            return Err(FormatError { line: Lines::new(text).of(rest), mistake });
         }
         rest = next;
     }
@@ -83,6 +93,10 @@ fn skip_to(text: &str, is_end: impl FnMut(char) -> bool) -> &str {
 
 fn skip_token(text: &str) -> &str {
     skip_to(text, |c| is_delimiter(c) || c == '"')
+}
+
+fn is_number(token: &str) -> bool {
+    token.trim_start_matches(['+', '-']).starts_with(|c: char| c.is_ascii_digit())
 }
 
 fn is_blank(c: char) -> bool {
