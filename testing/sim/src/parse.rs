@@ -463,6 +463,13 @@ fn ppm(word: &str, max: u32) -> Option<u32> {
 
 /// Reads a duration as configuration files write it. Simulated time has 64 bits of nanoseconds.
 fn span(word: &str) -> Option<Duration> {
+    // A plan prints all 64 bits in this unit, and configuration files have only 63.
+    if let Some(digits) = word.strip_suffix("ns")
+        && let Ok(nanos) = digits.parse()
+    {
+        return Some(Duration::from_nanos(nanos));
+    }
+
     let span = settings::duration(StrDeserializer::<value::Error>::new(word)).ok()?;
     let nanos = u64::try_from(span.as_nanos()).ok()?;
     Some(Duration::from_nanos(nanos))

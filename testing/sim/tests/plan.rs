@@ -94,6 +94,7 @@ fn an_invalid_plan_is_rejected_with_its_line_and_column() {
     assert_eq!(plan("nodes 65"), (4, 7, expected("a number of nodes from 1 to 64", "`65`")));
     assert_eq!(plan("latency 1ms"), (4, 9, expected("a range such as 1ms..5ms", "`1ms`")));
     assert_eq!(plan("safety 1.5s 8"), (4, 13, expected("the end of the line", "`8`")));
+    assert_eq!(plan("safety 18446744073709551615ns 8"), (4, 31, expected("the end of the line", "`8`")));
     assert_eq!(plan("safety 5"), (4, 8, expected("a duration such as 20ms", "`5`")));
     assert_eq!(plan("safety 99999999999s"), (4, 8, expected("a duration such as 20ms", "`99999999999s`")));
     assert_eq!(plan("loss 1000001ppm"), (4, 6, expected("a probability up to 1000000ppm", "`1000001ppm`")));
