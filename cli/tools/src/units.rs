@@ -14,9 +14,9 @@ const ADDRESS_FORM: &str = "write an address as 127.0.0.1:7001 or node-a:7001, o
 
 /// Parses a size in bytes, like `4096`, `64K`, `1MiB` or `1.5G`. Units are powers of 1024.
 pub fn bytes(text: &str) -> Result<u64, String> {
-    // The parser would round `1.5` and `4.096` to a few bytes.
-    if text.contains('.') && !text.contains(char::is_alphabetic) {
-        return Err("a size with a decimal point needs a unit, as in 1.5G".to_owned());
+    // The parser would round `1.5` and `4.096B` to a few bytes.
+    if text.contains('.') && !text.trim_end_matches(['b', 'B']).contains(char::is_alphabetic) {
+        return Err("a size with a decimal point needs a larger unit than bytes, as in 1.5G".to_owned());
     }
 
     match parse_size::Config::new().with_binary().parse_size(text) {
@@ -133,7 +133,8 @@ mod tests {
         assert_eq!(bytes("1MiB"), Ok(1 << 20));
         assert_eq!(bytes("2gb"), Ok(2 << 30));
         assert_eq!(bytes("1.5G"), Ok(3 << 29));
-        for wrong in ["", "K", "1X", "1,5G", "4.096", "-1", "99999999999999999999", "99999999999G"] {
+        for wrong in ["", "K", "1X", "1,5G", "4.096", "4.096B", "-1", "99999999999999999999", "99999999999G"]
+        {
             assert!(bytes(wrong).is_err(), "{wrong}");
         }
     }

@@ -64,14 +64,14 @@ impl fmt::Debug for Lines<'_> {
 }
 
 fn decode_line(bytes: &[u8]) -> Result<String, String> {
-    // The decoder of a stream also puts this character in place of invalid UTF-16.
-    let text = String::from_utf8_lossy(bytes);
+    let text = str::from_utf8(bytes).map_err(|_| NOT_UTF8)?;
+    // The decoder of a stream puts this character in place of invalid UTF-16.
     if text.contains(char::REPLACEMENT_CHARACTER) {
         return Err(NOT_UTF8.to_owned());
     }
-    check_line(&text)?;
+    check_line(text)?;
 
-    let line = text.strip_suffix('\n').unwrap_or(&text);
+    let line = text.strip_suffix('\n').unwrap_or(text);
     Ok(line.strip_suffix('\r').unwrap_or(line).to_owned())
 }
 
