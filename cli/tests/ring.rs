@@ -386,6 +386,7 @@ fn a_single_column_may_have_a_header_if_it_is_certainly_one() {
     for (name, text) in [
         ("nodes.csv", "\"Name\"\r\n\"a\"\r\n\"b\"\r\n"),
         ("export.txt", "#TYPE Selected.Node\r\n\"ComputerName\"\r\n\"a\"\r\n\"b\"\r\n"),
+        ("export.csv", "\"ComputerName\"\r\n\"a\"\r\n\"b\"\r\n"),
         ("formatted.txt", "\nName\n----\na   \nb   \n\n"),
         ("headless.csv", "a\nb\n"),
     ] {
@@ -420,6 +421,8 @@ fn a_line_that_may_be_no_node_is_rejected() {
         ("Servers\na\n", "line 1: \"Servers\" looks like a header"),
         ("host\na\n", "line 1: \"host\" looks like a header"),
         ("\"Host Name\"\na\n", "line 1: \"Host Name\" looks like a header"),
+        ("Server-Name\na\n", "line 1: \"Server-Name\" looks like a header"),
+        ("name|weight\na|2\n", "line 1: \"name|weight\" looks like a header: separate the columns"),
         ("a\nhostname\n", "line 2: \"hostname\" looks like a header"),
         ("Our caches\na\n", "if this line is a header or a title"),
         ("alpha\n-----\nb\n", "line 2: \"-----\" looks like a rule"),
@@ -430,6 +433,7 @@ fn a_line_that_may_be_no_node_is_rejected() {
         ("host,address\na,10.0.0.1\n", "line 1: the columns \"host\" and \"address\" may both be the name"),
         ("host,in\na,x\nhost,in\n", "line 3: this line repeats the header"),
         ("name,in\n\n# a\n\"a,x\nb,y\n", "line 4: a cell has a line break, or its quote is not closed"),
+        ("name,in\na,x\nb,\"north/ra", "line 3: a cell has a line break, or its quote is not closed"),
         ("name,\na,2\n", "line 2: \"2\" is in a column without a heading"),
         ("name,in\na,x # old\n", "line 2: \"x # old\" may end in a comment"),
         ("name,in\n#N/A,x\n", "line 2: #N/A is the error of a formula"),
@@ -447,11 +451,12 @@ fn a_line_that_may_be_no_node_is_rejected() {
 #[test]
 fn a_node_may_resemble_a_header_or_a_section() {
     let lists = Files::new();
-    let list = "host\tweight=2 # its name, weight\nserver\nServers weight=1\n[::1]\n[::1]:6379\nfe80::\n";
-    let placed = ring(&["place", &lists.write("list.txt", list), "key", "--copies", "6"]);
+    let list =
+        "host\tweight=2 # its name, weight\nserver\nServers weight=1\n[::1%lo]\n[::1]\n[::1]:6379\nfe80::\n";
+    let placed = ring(&["place", &lists.write("list.txt", list), "key", "--copies", "7"]);
     let mut names: Vec<_> = placed.split_whitespace().skip(1).collect();
     names.sort_unstable();
-    assert_eq!(names, ["Servers", "[::1]", "[::1]:6379", "fe80::", "host", "server"]);
+    assert_eq!(names, ["Servers", "[::1%lo]", "[::1]", "[::1]:6379", "fe80::", "host", "server"]);
 }
 
 #[test]

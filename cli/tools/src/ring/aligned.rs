@@ -9,6 +9,13 @@ pub(super) struct Layout {
     headings: Vec<Range<usize>>,
 }
 
+/// Where a cell is in its line, and where a terminal shows it.
+#[derive(Clone)]
+struct Span {
+    bytes: Range<usize>,
+    positions: Range<usize>,
+}
+
 impl Layout {
     /// Returns `None` unless the rule underlines exactly the headings.
     pub(super) fn of(header: &str, rule: &str) -> Option<Self> {
@@ -21,32 +28,37 @@ impl Layout {
         // A heading may have several words.
         let header_words = words(header);
         let is_underlined = |heading: &Range<usize>| {
-            header_words.iter().any(|word| word.start == heading.start)
-                && header_words.iter().any(|word| word.end == heading.end)
+            header_words.binary_search_by_key(&heading.start, |word| word.start).is_ok()
+                && header_words.binary_search_by_key(&heading.end, |word| word.end).is_ok()
         };
         headings.iter().all(is_underlined).then_some(Self { headings })
     }
 
     /// The cells of a line. Text begins where its heading does, and a number ends where its heading does.
     pub(super) fn cells(&self, line: &str) -> Result<Vec<String>, String> {
-        let position = |offset: usize| line[..offset].width();
-
-        let mut spans: Vec<Option<Range<usize>>> = vec![None; self.headings.len()];
+        let mut spans: Vec<Option<Span>> = vec![None; self.headings.len()];
+        let mut offset = 0;
+        let mut position = 0;
         for word in words(line) {
-            let end = position(word.end);
-            let column = self.headings.iter().rposition(|heading| heading.start < end).unwrap_or(0);
-            spans[column].get_or_insert(word.clone()).end = word.end;
+            let start = position + (word.start - offset);
+            position = start + line[word.clone()].width();
+            offset = word.end;
+
+            let column = self.headings.partition_point(|heading| heading.start < position).saturating_sub(1);
+            let span = spans[column].get_or_insert(Span { bytes: word, positions: start..position });
+            span.bytes.end = offset;
+            span.positions.end = position;
         }
 
         let mut cells = Vec::new();
         for (span, heading) in spans.into_iter().zip(&self.headings) {
-            let Some(span) = span else {
+            let Some(Span { bytes, positions }) = span else {
                 cells.push(String::new());
                 continue;
             };
 
-            let cell = &line[span.clone()];
-            if position(span.start) != heading.start && position(span.end) != heading.end {
+            let cell = &line[bytes];
+            if positions.start != heading.start && positions.end != heading.end {
                 return Err(format!("{cell:?} is not aligned with a heading"));
             }
             if cell.ends_with("...") || cell.ends_with('…') {

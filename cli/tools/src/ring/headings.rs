@@ -36,7 +36,7 @@ const NAME_HEADINGS: [&str; 17] = [
 const DOMAIN_HEADINGS: [&str; 4] = ["in", "zone", "domain", "location"];
 
 impl Column {
-    /// The column with this heading. Case, spaces and underscores do not matter.
+    /// The column with this heading. Its case does not matter.
     pub(super) fn of(heading: &str) -> Option<Self> {
         let heading = heading.to_lowercase();
         let is_in = |known: &[&str]| known.iter().any(|known| is_spelled(known, &heading));
@@ -53,19 +53,28 @@ impl Column {
 
 /// Whether a heading is the known one, perhaps with a separator before its last word, as in `host_name`.
 fn is_spelled(known: &str, heading: &str) -> bool {
-    match heading.rsplit_once([' ', '_']) {
+    match heading.rsplit_once([' ', '_', '-']) {
         Some((start, end @ ("name" | "address"))) => known.strip_suffix(end) == Some(start),
         _ => known == heading,
     }
 }
 
+/// Whether the text is a heading of the names, and unlikely to be a name itself.
+pub(super) fn is_name_heading(text: &str) -> bool {
+    Column::of(text) == Some(Column::Name) && !is_ambiguous(text)
+}
+
+fn is_ambiguous(text: &str) -> bool {
+    AMBIGUOUS_HEADINGS.iter().any(|heading| text.eq_ignore_ascii_case(heading))
+}
+
 /// Rejects a name without a weight that may be something else than a node.
 pub(super) fn check_name(name: &str, is_first_line: bool) -> Result<(), String> {
     let is_heading = matches!(Column::of(name), Some(Column::Name | Column::Weight));
-    let is_ambiguous = AMBIGUOUS_HEADINGS.iter().any(|heading| name.eq_ignore_ascii_case(heading));
-
-    let kind = if is_heading && (is_first_line || !is_ambiguous) {
+    let kind = if is_heading && (is_first_line || !is_ambiguous(name)) {
         "a header"
+    } else if name.contains('|') && name.split('|').all(|cell| Column::of(cell).is_some()) {
+        return Err(format!("{name:?} looks like a header: separate the columns with commas"));
     } else if is_rule(name) {
         "a rule"
     } else if is_section(name) {
@@ -84,7 +93,9 @@ fn is_rule(text: &str) -> bool {
 
 /// Whether the text begins a section of an INI or YAML file.
 fn is_section(text: &str) -> bool {
-    if text.trim_matches(['[', ']']).parse::<Ipv6Addr>().is_ok() {
+    // A link-local address may end in its interface, as in `[fe80::1%eth0]`.
+    let address = text.trim_matches(['[', ']']).split('%').next().unwrap_or_default();
+    if address.parse::<Ipv6Addr>().is_ok() {
         return false;
     }
 
