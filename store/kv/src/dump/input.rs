@@ -1,8 +1,8 @@
 //! Reads a dump's input, and identifies files that are not dumps.
 
 use std::{
-    fs,
-    io::{self, Read as _},
+    fs::File,
+    io::{self, Read},
     path::Path,
 };
 
@@ -20,14 +20,15 @@ const FORMATS: [(usize, &[u8], &str); 10] = [
     (257, b"ustar", "a tar archive"),
 ];
 
-pub(super) fn get(file: &Path) -> io::Result<Vec<u8>> {
-    if file != Path::new("/dev/stdin") {
-        return fs::read(file);
-    }
+/// This many bytes at the start of a file contain each signature.
+pub(super) const SIGNATURE_BYTES: u64 = 512;
+
+pub(super) fn open(file: &Path) -> io::Result<Box<dyn Read>> {
     // A socket, or the pipe of another user, cannot be opened again.
-    let mut bytes = Vec::new();
-    io::stdin().lock().read_to_end(&mut bytes)?;
-    Ok(bytes)
+    if file == Path::new("/dev/stdin") {
+        return Ok(Box::new(io::stdin().lock()));
+    }
+    Ok(Box::new(File::open(file)?))
 }
 
 /// The description of the file's format, if it is a well-known one.

@@ -129,6 +129,16 @@ async fn a_corrupt_or_incomplete_dump_is_not_read() {
     }
 }
 
+#[cfg(unix)] // the file is sparse
+#[test]
+fn another_file_is_rejected_although_it_does_not_fit_into_memory() {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    file.as_file().set_len(1 << 40).unwrap();
+
+    let error = Dump::read(file.path()).unwrap_err();
+    assert!(matches!(error, dump::DumpError::NotADump { .. }), "{error}");
+}
+
 #[tokio::test]
 pub(crate) async fn an_interrupted_restore_serves_nothing_and_can_be_repeated() {
     let folder = tempfile::tempdir().unwrap();
