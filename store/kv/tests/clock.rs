@@ -395,6 +395,38 @@ fn keys_expire_after_all_nodes_were_paused_while_the_log_is_ahead() {
     assert_that_the_lock_lasts(&mut cluster, 1, 2_000);
 }
 
+/// Pauses the leader for 20 s. The others can elect no successor, because their messages to each other are lost.
+fn pause_the_leader_without_a_successor(cluster: &mut TestCluster) {
+    let paused = NodeId(cluster.leader());
+    cluster.lab.pause(paused);
+    cluster.lab.lose(move |from, to, _| from != paused && to != paused);
+    cluster.advance(20_000);
+
+    cluster.lab.resume(paused);
+    cluster.advance(10);
+    cluster.lab.lose(|_, _, _| false);
+    cluster.advance(5_000);
+}
+
+#[test]
+pub(crate) fn ttls_are_accurate_again_after_a_pause_of_a_leader_that_was_not_replaced() {
+    for has_write_in_flight in [false, true] {
+        let mut cluster = TestCluster::new();
+        cluster.put_the_log_ahead();
+        if has_write_in_flight {
+            let write = Command::Write { at_ms: cluster.wall_ms, operations: vec![Operation::Tick] };
+            cluster.lab.submit(NodeId(cluster.leader()), write);
+            cluster.lab.run(Duration::from_micros(100));
+        }
+        pause_the_leader_without_a_successor(&mut cluster);
+
+        for node in NODES {
+            assert_eq!(cluster.write(node, lock()), Reply::OK);
+            assert_that_the_lock_lasts(&mut cluster, node, 0);
+        }
+    }
+}
+
 #[test]
 pub(crate) fn an_idle_time_counts_although_the_clocks_are_set_back_after_it() {
     let mut cluster = TestCluster::new();

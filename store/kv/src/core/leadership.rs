@@ -8,14 +8,16 @@ use quorate_machine::Time;
 const PAUSE_MIN: Duration = Duration::from_secs(1);
 
 /// Whether this node has led without an interruption.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) enum Leadership {
     #[default]
     Following,
     /// A step after this time shows a pause.
     Leading { until: Time },
-    /// The node was paused. If it still leads at this time, it has not been replaced.
-    Paused { verified_at: Time },
+    /// The node was paused, and has yet to begin a leadership transfer.
+    Paused,
+    /// It has begun one. If it still leads at this time, no other node has replaced it or can take over.
+    Resigning { verified_at: Time },
 }
 
 impl Leadership {

@@ -48,9 +48,10 @@ pub(super) struct LogClock {
     confirmed_ms: u64,
     /// The latest term whose entries `reading` follows.
     term: Term,
-    /// By how much the last entry of that term was behind the extrapolated time when this node applied it.
+    /// By how much the last entry of that term was behind the extrapolated time when this node applied it, unless that
+    /// entry is [late](Self::late).
     delay_ms: u64,
-    /// An entry of a later term that was late, and that the entries since then agree with.
+    /// The first of the latest entries whose delay has grown. In a later term, those since then agree with it.
     late: Option<Reading>,
 }
 
@@ -76,7 +77,7 @@ impl LogClock {
     /// new    101, 102      19, 19   an outage             102
     /// ```
     ///
-    /// Any delay of the old term's last entry still counts as lag, so the clock goes back by that much less.
+    /// A delay that has lasted in the old term still counts as lag, so the clock goes back by that much less.
     pub(super) fn observe(&mut self, entry: Reading, term: Term) {
         self.advanced = Some(entry);
         self.confirmed_ms = entry.ms;
@@ -85,6 +86,10 @@ impl LogClock {
         let delay_ms = expected_ms.saturating_sub(entry.ms);
 
         let has_delay_grown = delay_ms > self.delay_ms.saturating_add(LATE_MS_MAX);
+        if has_delay_grown && term == self.term && !self.has_delay_lasted(entry) {
+            return;
+        }
+
         if term == self.term || !has_delay_grown {
             self.delay_ms = delay_ms;
             if entry.ms > expected_ms {
@@ -115,6 +120,13 @@ impl LogClock {
     pub(super) fn leave_out_outage(&mut self, now: Time) {
         self.reading = Some(Reading { at: now, ms: self.confirmed_ms });
         self.delay_ms = 0;
+    }
+
+    /// Notes a late entry. Returns whether the first one was applied a while ago. Until then they may be those that were in
+    /// flight when an outage began, and their delay is no lag.
+    fn has_delay_lasted(&mut self, entry: Reading) -> bool {
+        let first = self.late.get_or_insert(entry);
+        entry.at.since(first.at) >= AGREEMENT_INTERVAL
     }
 
     /// Notes a late entry. Returns whether one that was applied a while ago was as late, which is not so during a catch-up.
