@@ -198,7 +198,7 @@ impl Operation {
     }
 
     /// Converts a client's absolute time to log time, which is ahead of the wall clock by `ahead_ms`, or extends a TTL.
-    pub(crate) const fn shift_to_log_time(&mut self, ahead_ms: u64, extension_ms: u64) {
+    pub(crate) fn shift_to_log_time(&mut self, ahead_ms: u64, extension_ms: u64) {
         let (Self::Expire { end, .. } | Self::Set(Set { expiry: Expiry::Ends(end), .. })) = self else {
             return;
         };

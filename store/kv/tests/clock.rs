@@ -373,7 +373,9 @@ pub(crate) fn a_leader_that_was_paused_and_replaced_shortens_no_expiry() {
     cluster.lab.pause(NodeId(paused));
     cluster.advance(20_000);
 
+    // It still believes that it leads when it learns the time.
     cluster.lab.resume(NodeId(paused));
+    cluster.submit(paused, Command::Clock { at_ms: cluster.wall_ms });
     cluster.advance(10);
     cluster.lab.lose(|_, _, _| false);
     assert_that_an_absolute_expiry_is_not_early(cluster, paused, 0);
