@@ -118,7 +118,8 @@ pub(super) fn replica_lookup<const N: usize>(
 }
 
 /// The first three of these nodes.
-#[inline]
+#[inline(always)]
+#[expect(clippy::inline_always, reason = "a call would copy the iterator, which the peer's driver does not")]
 pub(super) fn first_three(mut nodes: impl Iterator<Item = u64>) -> [Owner; 3] {
     let mut list = [None; 3];
     for replica in &mut list {

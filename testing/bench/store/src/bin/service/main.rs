@@ -28,7 +28,7 @@ use quorate_bench_store::Problem;
 #[derive(Debug, Parser)]
 #[command(name = "service.sh", bin_name = "service.sh", args_conflicts_with_subcommands = true)]
 struct Options {
-    /// What to measure; hiqlite takes minutes to build, and needs Rust 1.95
+    /// What to measure; hiqlite takes minutes to build
     #[arg(long, value_enum, value_delimiter = ',', default_values_t = [Engine::Memory, Engine::Redb])]
     engines: Vec<Engine>,
     /// The number of interleaved rounds; the table has the medians
