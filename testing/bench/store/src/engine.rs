@@ -159,35 +159,8 @@ impl Cluster {
 
         let addresses = servers.iter().map(|server| loopback(server.client_port)).collect();
         let mut cluster = Self { engine, version, addresses, processes };
-        if matches!(engine, Engine::Quorate | Engine::Before) {
-            cluster.create(program).await?;
-        }
         cluster.leader().await?;
         Ok(cluster)
-    }
-
-    /// Runs `quorate init` once the servers listen. An earlier build has no such command, and needs none.
-    async fn create(&mut self, program: &Path) -> Result<(), Problem> {
-        if !Command::new(program).args(["init", "--help"]).output()?.status.success() {
-            return Ok(());
-        }
-
-        let start = Instant::now();
-        for address in &self.addresses {
-            while is_leader(self.engine, *address).await.is_err() && start.elapsed() < ELECTION_LIMIT {
-                for process in &mut self.processes {
-                    process.check()?;
-                }
-                tokio::time::sleep(Duration::from_millis(50)).await;
-            }
-        }
-
-        let output =
-            Command::new(program).args(["init", "--client", &self.addresses[0].to_string()]).output()?;
-        if !output.status.success() {
-            return Err(format!("`init` has failed: {}", String::from_utf8_lossy(&output.stderr)).into());
-        }
-        Ok(())
     }
 
     /// The leader's address. Waits until there is a leader.
