@@ -28,7 +28,6 @@ pub mod metrics {}
 /// [Rolling restart]: crate::guide::operating#rolling-restart
 /// [Renew certificates]: crate::guide::operating#renew-certificates
 /// [Add or remove a node]: crate::guide::operating#add-or-remove-a-node
-/// [A service]: crate::guide::operating#a-service
 /// [Rescue and restore]: crate::guide::operating#rescue-and-restore
 /// [If the node does not come back]: crate::guide::operating#if-the-node-does-not-come-back
 /// [Volume snapshots]: crate::guide::operating#volume-snapshots
