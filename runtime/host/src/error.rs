@@ -67,7 +67,7 @@ pub enum OpenError<E> {
     },
     /// The state machine rejects its configuration, or the records as a whole. A torn tail may have been
     /// truncated, but nothing else has changed.
-    #[error("the state machine cannot be recovered: {0}")]
+    #[error("the state machine cannot start: {0}")]
     Recover(E),
     /// The WAL thread cannot be started.
     #[error("the WAL thread cannot be started: {0}")]
