@@ -2,6 +2,8 @@ use std::fmt;
 
 use quorate_txn::saga::{ConfigError, DataError, RecoverError, Refusal, ResultError, replicated::Limits};
 
+use crate::Ended;
+
 /// Why a request has failed. It says nothing about the saga's [`Outcome`](super::Outcome).
 ///
 /// `{:?}` also prints the message, like [`StartError`](crate::StartError).
@@ -21,6 +23,9 @@ pub enum Error {
     /// The scripts or the settings are invalid, or the scripts do not fit an open saga.
     #[error(transparent)]
     Recover(#[from] RecoverError),
+    /// The node stopped before or while its sagas were started, for this reason.
+    #[error(transparent)]
+    Ended(#[from] Ended),
     /// The node's commands are too small for the records of sagas.
     #[error("sagas need a `replica.raft.proposal_bytes_max` of at least {}", Limits::ENTRY_BYTES_MIN)]
     CommandsTooSmall,

@@ -34,7 +34,7 @@ impl<S: HasSagas> Sagas<S> {
     /// It waits for a leader, unless the node needs an operator first, as before [`Node::new_cluster`].
     ///
     /// # Errors
-    /// [`Error::Recover`], [`Error::CommandsTooSmall`], or if the node has stopped.
+    /// [`Error::Recover`], [`Error::CommandsTooSmall`], or [`Error::Ended`] if the node has stopped.
     pub async fn start(
         node: Node<S>,
         settings: Settings,
@@ -174,7 +174,8 @@ impl<S: HasSagas> Sagas<S> {
         loop {
             match self.list().await {
                 Ok(_) | Err(Error::Node(Waiting(_) | NotAMember)) => return Ok(()),
-                Err(Error::Node(error)) if error != Stopped => pause(&self.node).await,
+                Err(Error::Node(Stopped)) => return Err(self.node.ended().await.into()),
+                Err(Error::Node(_)) => pause(&self.node).await,
                 Err(error) => return Err(error),
             }
         }

@@ -1,9 +1,10 @@
 //! The replicated state of sagas, as a state machine or as a part of one.
 
 use quorate_txn::saga::replicated::Log;
+use serde::{Serialize, de::DeserializeOwned};
 
 use super::SagaEntry;
-use crate::{SnapshotError, SnapshotReader, SnapshotWriter, StateMachine};
+use crate::{Request, Sessions, SnapshotError, SnapshotReader, SnapshotWriter, StateMachine};
 
 /// The replicated state of [`Sagas`](super::Sagas). Start a node with `SagaLog::default()`, or make it
 /// [a field of your own state](super#beside-your-own-state-machine).
@@ -59,5 +60,16 @@ impl HasSagas for SagaLog {
 
     fn command(entry: SagaEntry) -> SagaEntry {
         entry
+    }
+}
+
+/// The entries of sagas need no session, because each takes effect at most once.
+impl<S: HasSagas<Reply: Clone + Serialize + DeserializeOwned>> HasSagas for Sessions<S> {
+    fn sagas(&self) -> &SagaLog {
+        self.state().sagas()
+    }
+
+    fn command(entry: SagaEntry) -> Request<S::Command> {
+        Request::Plain(S::command(entry))
     }
 }

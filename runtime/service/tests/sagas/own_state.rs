@@ -1,12 +1,13 @@
 //! Sagas beside a state machine of the user's, which a running cluster has had before.
 
 use quorate_service::{
-    Encoding, Node, SnapshotError, SnapshotReader, SnapshotWriter, StartError, StateMachine,
-    sagas::{HasSagas, SagaEntry, SagaLog},
+    Encoding, Ended, Node, Session, Sessions, SnapshotError, SnapshotReader, SnapshotWriter, StartError,
+    StateMachine,
+    sagas::{Error, HasSagas, SagaEntry, SagaLog, Settings},
 };
 use serde::{Deserialize, Serialize};
 
-use super::{Keys, single, start, waiting};
+use super::{Keys, single, start, start_with, waiting};
 use crate::kinds::start_node;
 
 /// `VERSION` 1 has no sagas. Version 2 writes them last into its snapshot, and version 3 first, which is a mistake.
@@ -16,7 +17,7 @@ struct Shop<const VERSION: u8, const BY_POSITION: bool> {
     sagas: SagaLog,
 }
 
-#[derive(Serialize, Deserialize)]
+#[derive(Clone, Serialize, Deserialize)]
 enum Command {
     Restock(u64),
     Saga(SagaEntry),
@@ -29,7 +30,7 @@ impl<const VERSION: u8, const BY_POSITION: bool> StateMachine for Shop<VERSION, 
 
     fn apply(&mut self, command: Command) {
         match command {
-            Command::Restock(items) => self.stock += items,
+            Command::Restock(items) => self.stock = self.stock.strict_add(items),
             Command::Saga(entry) => self.sagas.apply(entry),
         }
     }
@@ -113,6 +114,44 @@ async fn a_rollback_works_until_the_first_request() {
     let old = start_node(config, Shop::<1, false>::default()).unwrap();
     assert_eq!(old.read(|shop| shop.stock).await.unwrap(), 5);
     old.stop().await.unwrap();
+}
+
+#[tokio::test]
+async fn sagas_run_beside_sessions() {
+    let directory = tempfile::tempdir().unwrap();
+    let config = single(directory.path());
+    let shop = || Sessions::new(Shop::<2, false>::default());
+
+    let node = start_node(config.clone(), shop()).unwrap();
+    let sagas = start(&node, &[waiting()], &Keys::default()).await;
+    let mut session = Session::open(&node, 8).await.unwrap();
+    session.write(Command::Restock(5)).await.unwrap();
+    sagas.begin(&waiting(), "a", &1).await.unwrap();
+    node.compact().await.unwrap();
+    node.stop().await.unwrap();
+
+    let node = start_node(config, shop()).unwrap();
+    let sagas = start(&node, &[waiting()], &Keys::default()).await;
+    sagas.complete(&waiting(), "a", "ask", &7_u32).await.unwrap();
+    assert!(sagas.outcome("a").await.unwrap().is_ok());
+
+    // The session repeats its last write.
+    session.node = node.clone();
+    session.number -= 1;
+    session.write(Command::Restock(5)).await.unwrap();
+    assert_eq!(node.read(|shop| shop.state().stock).await.unwrap(), 5);
+    node.stop().await.unwrap();
+}
+
+#[tokio::test]
+async fn a_start_on_a_broken_node_returns_the_cause() {
+    let directory = tempfile::tempdir().unwrap();
+    let node = start_node(single(directory.path()), Shop::<2, false>::default()).unwrap();
+    node.write(Command::Restock(u64::MAX)).await.unwrap();
+    node.write(Command::Restock(1)).await.unwrap_err();
+
+    let error = start_with(&node, Settings::default(), &[waiting()], &Keys::default()).await.unwrap_err();
+    assert!(matches!(error, Error::Ended(Ended::Broken(_))), "{error}");
 }
 
 #[test]
