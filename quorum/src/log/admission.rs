@@ -257,18 +257,21 @@ impl Admission {
 
     /// Rule 2.
     fn pledge(&mut self, now: Time) {
+        let is_pledged_by_peer = self.reports(now).any(|(_, hello)| hello.stage == Stage::Pledged);
+        let is_wanted = self.identity.stage == Stage::Requested || is_pledged_by_peer;
+        if !is_wanted {
+            return;
+        }
+
         let Ok(initial) = self.initial_members(now) else { return };
         let cluster = ClusterId::of(&initial);
         if self.objector(now, cluster).is_some() {
             return;
         }
 
-        let is_pledged_by_peer = self.reports(now).any(|(_, hello)| hello.stage == Stage::Pledged);
-        if self.identity.stage == Stage::Requested || is_pledged_by_peer {
-            self.identity.cluster = cluster;
-            self.identity.initial = initial;
-            self.enter(Stage::Pledged);
-        }
+        self.identity.cluster = cluster;
+        self.identity.initial = initial;
+        self.enter(Stage::Pledged);
     }
 
     /// The initial members with their WALs, if this node is one of them, and all have just reported the same list.
@@ -326,8 +329,12 @@ impl Admission {
         self.interval.saturating_mul(RECENT_INTERVALS)
     }
 
+    fn is_recent(&self, now: Time, heard: &Heard) -> bool {
+        now.since(heard.at) <= self.recent()
+    }
+
     fn reports(&self, now: Time) -> impl Iterator<Item = (NodeId, &Hello)> {
-        let recent = self.heard.iter().filter(move |heard| now.since(heard.at) <= self.recent());
+        let recent = self.heard.iter().filter(move |heard| self.is_recent(now, heard));
         recent.map(|heard| (heard.node, &heard.hello))
     }
 
@@ -337,7 +344,9 @@ impl Admission {
     }
 
     fn report_of(&self, now: Time, node: NodeId) -> Option<&Hello> {
-        self.reports(now).find(|(sender, _)| *sender == node).map(|(_, hello)| hello)
+        let place = self.heard.binary_search_by_key(&node, |heard| heard.node).ok()?;
+        let heard = &self.heard[place];
+        self.is_recent(now, heard).then_some(&heard.hello)
     }
 }
 
@@ -522,5 +531,32 @@ impl Standing {
             Self::OtherWal => Waiting::Replacement,
             Self::LostMajority => Waiting::LostMajority,
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use quorate_machine::Seed;
+
+    use super::*;
+
+    /// If each report caused a scan of all reports for each member, this would take ten billion comparisons.
+    #[test]
+    fn a_report_does_not_take_quadratic_time() {
+        let list: Vec<NodeId> = (1..=3_000).map(NodeId).collect();
+        let empty = || Identity::empty(NodeId(1), &Seed::from_parts(1, 0));
+        let mut admission = Admission::new(Some(empty()), empty, &list, Duration::from_millis(50));
+        let request = admission.request().expect("the identity is stored");
+
+        for node in list[1..].iter().rev() {
+            admission.on_hello(Time::ZERO, *node, Hello { wal: WalId(node.0), ..request });
+        }
+        assert_eq!(admission.waiting(Time::ZERO, false), Some(Waiting::NewCluster));
+
+        assert_eq!(admission.request_new_cluster(Time::ZERO), Ok(()));
+        let Identity { stage, initial, .. } = admission.identity();
+        assert_eq!(*stage, Stage::Pledged);
+        assert_eq!(initial.len(), list.len());
+        assert!(initial[1..].iter().all(|member| member.wal == WalId(member.node.0)));
     }
 }
