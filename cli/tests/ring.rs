@@ -240,7 +240,7 @@ fn a_plan_fails_if_replicas_are_missing_afterwards() {
     let uneven = output(&[&["ring", "plan", &before, &seven][..], &even_slots].concat());
     assert_eq!(uneven.status.code(), Some(BAD_INPUT));
     assert_eq!(stdout(&uneven), "");
-    assert_contains(&stderr(&uneven), "use --strict 0");
+    assert_contains(&stderr(&uneven), "omit --even to keep each key's owner; --strict 0");
 
     let empty = lists.write("empty.txt", "");
     let no_nodes =

@@ -41,8 +41,10 @@ impl Replicas {
 pub(super) fn rule_problem(error: RuleError) -> Problem {
     match error {
         RuleError::NotSeparated { level } => {
-            Problem::new(format!("--even {level}: slots cannot spread their replicas evenly"))
-                .hint(format!("use --strict {level}, or --by ring"))
+            let hint = format!(
+                "omit --even to keep each key's owner; --strict {level} or --by ring spreads the replicas, but moves most keys"
+            );
+            Problem::new(format!("--even {level}: slots cannot spread their replicas evenly")).hint(hint)
         }
         other => Problem::new(other),
     }
