@@ -47,8 +47,20 @@ pub enum NotReady {
     #[error("this node does not answer in time; it is overloaded, or waits for its disk")]
     Unresponsive,
     /// It has no leader, and an operator may have to act: see [`Failure::Waiting`].
-    #[error("{0}")]
+    #[error("{0}{call}", call = service_call(*.0))]
     Waiting(Waiting),
+}
+
+/// The call of `quorate-service` that the text of `waiting` asks for, as a suffix of that text.
+#[expect(clippy::wildcard_enum_match_arm, reason = "the other remedies need no call")]
+pub(crate) const fn service_call(waiting: Waiting) -> &'static str {
+    match waiting {
+        Waiting::NewCluster => " (in a service, see `Node::new_cluster`)",
+        Waiting::Addition => " (in a service, see `Node::add`)",
+        Waiting::Replacement => " (in a service, `Node::replace_disk` on the leader does both)",
+        Waiting::LostMajority => " (in a service, see `Backup::rescue`)",
+        _ => "",
+    }
 }
 
 impl NotReady {

@@ -150,7 +150,9 @@ fn two_nodes_with_empty_directories_start_no_second_cluster() {
     wipe(&site, 2, &second);
 
     let [first, second] = [1, 2].map(|id| start_only(&site, id, &ALL));
-    assert_eq!(block_on(first.write_plain("lost".into())), Err(Error::Waiting(Waiting::NewCluster)));
+    let error = block_on(first.write_plain("lost".into())).unwrap_err();
+    assert_eq!(error, Error::Waiting(Waiting::NewCluster));
+    assert!(error.to_string().contains("`Node::new_cluster`"), "{error}");
 
     let third = start_only(&site, 3, &ALL);
     for node in [&first, &second, &third] {
