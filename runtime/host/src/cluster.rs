@@ -21,14 +21,13 @@ use tokio::sync::watch;
 use crate::{
     Folder, FolderError,
     admission::{Files, Settings},
+    peer_folders::PEERS,
 };
 
 const CLUSTER: &str = "CLUSTER";
 const JOINED: &str = "JOINED";
 /// The content of [`JOINED`] without an id.
 const NONE: &str = "none";
-/// The file with the directory's own id.
-const ID: &str = "ID";
 
 /// A number that nodes of one cluster share.
 pub(crate) type ClusterId = FolderId;
@@ -176,14 +175,12 @@ pub fn begin_from<'a>(
     folder.write_text(CLUSTER, &text_of(derive_id(founders, data)))
 }
 
-/// Whether the list of initial members (`MEMBERS`) is missing from a data directory that has been used. A
-/// crash cannot cause this, since the list is written before the directory's id. A directory of the first
-/// release has neither file, so it does not count.
-///
-/// # Errors
-/// If the directory cannot be read.
-pub fn lacks_founders(data: &Path) -> Result<bool, FolderError> {
-    Ok(data.join(ID).exists() && Folder::founders(data)?.is_none())
+/// Whether the list of initial members (`MEMBERS`) was deleted from the data directory of a cluster's node. A crash cannot
+/// cause this, since the list is written before these files. A directory of the first release has none of them, and neither
+/// has one that was opened only with [`Folder::open`].
+pub(crate) fn lacks_founders(data: &Path) -> Result<bool, FolderError> {
+    let is_in_cluster = [CLUSTER, JOINED, PEERS].iter().any(|name| data.join(name).exists());
+    Ok(is_in_cluster && Folder::founders(data)?.is_none())
 }
 
 /// The initial members with which a node must start from this data directory, whichever it lists. `None` if the directory

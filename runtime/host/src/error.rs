@@ -38,6 +38,18 @@ pub enum OpenError<E> {
     /// The data directory cannot be used.
     #[error(transparent)]
     Folder(#[from] FolderError),
+    /// The node lists only itself, and the file `MEMBERS` was deleted from its data directory. It could elect itself
+    /// without the nodes that have the latest writes. Nothing has changed on disk.
+    #[error(
+        "the file MEMBERS is missing from the data directory {}, so this node must not start alone: put the file back, or \
+         list all initial members. If a majority is lost permanently, rescue the data, and restore it as a new cluster",
+        path.display()
+    )]
+    #[non_exhaustive]
+    MembersMissing {
+        /// The data directory.
+        path: PathBuf,
+    },
     /// An earlier run has ended with [`RunError::OldCopy`].
     #[error(transparent)]
     OldCopy(OldCopy),

@@ -27,7 +27,7 @@ use crate::{
     transport::Notice,
 };
 
-const PEERS: &str = "PEERS";
+pub(crate) const PEERS: &str = "PEERS";
 
 /// The ids of some nodes' data directories.
 pub(crate) type FolderIds = BTreeMap<NodeId, FolderId>;

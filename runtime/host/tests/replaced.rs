@@ -3,7 +3,7 @@
 use std::fs;
 
 use crate::common::{Cluster, loopback, soon, wait_until};
-use quorate_host::{Folder, FolderError, Listener, OpenError, RunError, lacks_founders};
+use quorate_host::{Folder, FolderError, Listener, OpenError, RunError};
 use quorate_machine::{NodeId, Tag};
 
 #[tokio::test]
@@ -62,18 +62,51 @@ pub(crate) async fn messages_of_a_member_with_an_empty_directory_are_rejected() 
     second.stop().await;
 }
 
+/// Any one of the files shows that the directory belongs to a cluster.
+#[test]
+pub(crate) fn a_member_whose_list_of_members_was_deleted_does_not_start_alone() {
+    for name in ["CLUSTER", "JOINED", "PEERS"] {
+        let mut cluster = Cluster::new(1);
+        let folder = Folder::open(&cluster.data(1), cluster.config(1).identity).unwrap();
+        folder.write_text(name, "").unwrap();
+        drop(folder);
+
+        assert!(matches!(cluster.open(1), Err(OpenError::MembersMissing { .. })), "{name}");
+        assert!(!cluster.data(1).join("MEMBERS").exists(), "{name}");
+    }
+}
+
 #[tokio::test]
-async fn only_a_directory_with_an_id_can_lack_its_initial_members() {
-    let mut cluster = Cluster::new(1);
-    cluster.start(1).stop().await;
-    let path = cluster.data(1);
-    assert!(!lacks_founders(&path).unwrap());
+async fn a_member_whose_list_of_members_was_deleted_starts_again_with_its_peers() {
+    let mut cluster = Cluster::new(2);
+    let mut writer = cluster.start(1);
+    let second = cluster.start(2);
+    writer.write(1).await;
+    writer.stop().await;
+    fs::remove_file(cluster.data(1).join("MEMBERS")).unwrap();
 
-    fs::remove_file(path.join("MEMBERS")).unwrap();
-    assert!(lacks_founders(&path).unwrap());
+    let address = cluster.addresses.remove(&NodeId(2)).unwrap();
+    assert!(matches!(cluster.open(1), Err(OpenError::MembersMissing { .. })));
 
-    fs::remove_file(path.join("ID")).unwrap(); // as after a crash in the very first start
-    assert!(!lacks_founders(&path).unwrap());
+    cluster.addresses.insert(NodeId(2), address);
+    let mut writer = cluster.start(1);
+    assert_eq!(writer.write(2).await.number, 2);
+
+    writer.stop().await;
+    second.stop().await;
+}
+
+/// The directory is older than its list, like one of the first release.
+#[test]
+fn a_single_node_corrects_a_wrong_list_that_an_upgrade_has_stored() {
+    let mut cluster = Cluster::new(2);
+    drop(Folder::open(&cluster.data(1), cluster.config(1).identity).unwrap());
+    drop(cluster.open(1).unwrap());
+
+    cluster.addresses.remove(&NodeId(2));
+    fs::remove_file(cluster.data(1).join("MEMBERS")).unwrap();
+    drop(cluster.open(1).unwrap());
+    assert_eq!(Folder::founders(&cluster.data(1)).unwrap(), Some([NodeId(1)].into()));
 }
 
 /// An idle host syncs nothing, so its WAL cannot notice.

@@ -6,7 +6,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use quorate_host::{Folder, Identity, NodeId};
+use quorate_host::{Folder, Identity, NodeId, OpenError};
 use quorate_kv::{
     Node, NodeConfig,
     node::StartError,
@@ -26,7 +26,7 @@ fn files_in(directory: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
 }
 
 #[tokio::test]
-pub(crate) async fn a_member_whose_list_of_members_was_deleted_does_not_start_alone() {
+async fn a_member_whose_list_of_members_was_deleted_does_not_start_alone() {
     let directory = tempfile::tempdir().unwrap();
     let member = configs(directory.path()).remove(0);
     Node::start(member.clone()).await.unwrap().stop().await.unwrap();
@@ -37,7 +37,7 @@ pub(crate) async fn a_member_whose_list_of_members_was_deleted_does_not_start_al
     let alone = NodeConfig::new(member.identity, member.data.clone(), any_port(), only_itself).unwrap();
     let error = Node::start(alone).await.unwrap_err();
 
-    assert!(matches!(error, StartError::MembersMissing { .. }), "{error}");
+    assert!(matches!(error, StartError::Open(OpenError::MembersMissing { .. })), "{error}");
     assert_eq!(files_in(&member.data), before);
 }
 
