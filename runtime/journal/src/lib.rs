@@ -43,7 +43,7 @@ pub use quorate_machine::{
 pub use quorate_wire::{Codec, Postcard};
 
 #[doc(hidden)]
-pub use crate::directory::Directory;
+pub use crate::{directory::Directory, read_only::Contents};
 pub use crate::{
     error::{JournalFolderError, OpenError, RunError, WriteError},
     folder::{Folder, FolderError, FolderId, Identity},

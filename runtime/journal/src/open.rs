@@ -40,6 +40,15 @@ pub(crate) struct Opened {
     pub(crate) checkpoint_bytes: u64,
 }
 
+/// A journal that was only read.
+#[derive(Default)]
+pub(crate) struct Checked {
+    pub(crate) sources: Vec<Source>,
+    pub(crate) dropped: Option<DroppedTail>,
+    /// The sequence number of the last intact frame.
+    pub(crate) records: u64,
+}
+
 /// A checkpoint or journal file to recover from.
 #[derive(Debug)]
 pub(crate) struct Source {
@@ -117,12 +126,10 @@ fn open_with(
 
 /// Checks all files as [`open`] does, and writes nothing. If the end of the log is lost, this only reports it,
 /// because a rescue is then the only way to get the other records.
-pub(crate) fn read_only(
-    folder: &Directory,
-) -> Result<(Vec<Source>, Option<DroppedTail>), JournalFolderError> {
+pub(crate) fn read_only(folder: &Directory) -> Result<Checked, JournalFolderError> {
     let Some(marker) = Marker::read(folder)? else {
         check_empty(folder)?;
-        return Ok((Vec::new(), None));
+        return Ok(Checked::default());
     };
 
     let mut sources = Vec::new();
@@ -137,8 +144,9 @@ pub(crate) fn read_only(
 
     let torn = journals.last().and_then(|tail| tail.dropped_tail(&marker));
     let dropped = lost_journal(folder, &marker, &journals).or(torn);
+    let records = journals.last().map_or(0, |tail| tail.sequence_next().saturating_sub(1));
     sources.extend(journals.into_iter().filter_map(JournalFile::into_source));
-    Ok((sources, dropped))
+    Ok(Checked { sources, dropped, records })
 }
 
 /// Reports the first journal that the marker has recorded, but that is missing or has no header.

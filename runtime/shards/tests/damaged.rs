@@ -191,3 +191,30 @@ pub(crate) fn a_rescue_uses_the_records_before_a_torn_tail() {
     assert_eq!(rescue(&[&one, &two, &stale]), uncertain);
     assert_eq!(rescue(&[&one, &cluster.directory(3)]), uncertain);
 }
+
+#[test]
+pub(crate) fn a_rescue_does_not_count_a_copy_of_which_a_peer_has_seen_a_later_state() {
+    let mut cluster = Stopped { data: tempfile::tempdir().unwrap(), balance: 0 };
+    let addresses = free_addresses::<3>();
+    let nodes = [1, 2, 3].map(|id| cluster.start(id, &addresses));
+    block_on(nodes[0].new_cluster()).unwrap();
+    block_on(nodes[2].write(1, 1)).unwrap();
+    stop(&nodes);
+
+    let [one, two, three] = [1, 2, 3].map(|id| cluster.directory(id));
+    let copy = cluster.data.path().join("copy");
+    copy_directory(&one, &copy);
+
+    // A node reports its records at the latest when it starts again.
+    for ids in [[1, 3], [1, 3], [1, 2]] {
+        let nodes = ids.map(|id| cluster.start(id, &addresses));
+        cluster.balance = block_on(nodes[0].write(0, 1)).unwrap();
+        stop(&nodes);
+    }
+
+    // Only nodes 1 and 2 have the last write.
+    let complete = Rescued { has_loss: false, balance: cluster.balance };
+    assert_eq!(rescue(&[&one, &three]), complete);
+    assert_eq!(rescue(&[&copy, &two, &three]), complete);
+    assert_eq!(rescue(&[&copy, &three]), Rescued { has_loss: true, balance: cluster.balance - 1 });
+}

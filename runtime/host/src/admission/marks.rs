@@ -6,7 +6,8 @@
 use std::{
     collections::BTreeMap,
     fmt::Write as _,
-    io,
+    fs, io,
+    path::Path,
     sync::{
         Arc, Mutex, MutexGuard, PoisonError,
         atomic::{AtomicU64, Ordering},
@@ -219,13 +220,40 @@ impl Marks {
     }
 }
 
+/// The marks in the data directory of a stopped node. For the rescue of `quorate-shards`; not part of the public API.
+#[derive(Debug)]
+pub struct StoredMarks {
+    peers: BTreeMap<NodeId, Peer>,
+    has_witness: bool,
+}
+
+impl StoredMarks {
+    /// Reads them without writing. A missing or corrupt file has no marks, but a corrupt one can still name a witness.
+    pub fn read(data: &Path) -> Self {
+        let text = fs::read_to_string(data.join(MARKS)).unwrap_or_default();
+        Self {
+            peers: State::parse(&text).unwrap_or_default().peers,
+            has_witness: text.lines().any(|line| line.starts_with("witness ")),
+        }
+    }
+
+    /// Whether the node has stopped because a peer has shown this directory to be an old copy.
+    pub const fn has_witness(&self) -> bool {
+        self.has_witness
+    }
+
+    /// The most records that the node has seen in this directory of a peer.
+    pub fn seen(&self, peer: NodeId, folder: FolderId) -> u64 {
+        self.peers.get(&peer).map_or(0, |peer| mark_of(&peer.seen, folder))
+    }
+}
+
 fn mark_of(seen: &[(FolderId, u64)], folder: FolderId) -> u64 {
     seen.iter().find(|(other, _)| *other == folder).map_or(0, |(_, mark)| *mark)
 }
 
 impl State {
-    /// The first line is a checksum, because a mark with a wrong digit would stop a healthy node. The rescue of
-    /// `quorate-shards` looks for the line of the witness.
+    /// The first line is a checksum, because a mark with a wrong digit would stop a healthy node.
     fn to_text(&self) -> String {
         let mut lines = String::new();
         for (NodeId(node), peer) in &self.peers {
