@@ -263,6 +263,28 @@ pub(crate) fn a_cluster_keeps_its_encoding_whatever_a_later_program_asks_for() {
 }
 
 #[test]
+pub(crate) fn a_cluster_with_names_needs_a_conversion_while_a_snapshot_has_positions() {
+    let order = Order { amount: 98 };
+    let mut cluster = cluster_of::<Store<Order>>(1);
+    compact(&mut cluster, &order);
+    restart::<Store<Order>>(&mut cluster, [1]);
+    assert!(!cluster.node(1).needs_conversion());
+
+    restart::<ByPosition<Order>>(&mut cluster, [1]);
+    compact(&mut cluster, &order);
+    restart::<ByPosition<Order>>(&mut cluster, [1]);
+    assert!(!cluster.node(1).needs_conversion(), "the type asks for positions");
+
+    restart::<Store<Order>>(&mut cluster, [1]);
+    assert_eq!(cluster.status(1).encoding, Some(Encoding::Names));
+    assert!(cluster.node(1).needs_conversion());
+
+    let file = backup(&mut cluster, 1).unwrap();
+    let (converted, _) = restored::<Store<Order>>(Backup::read_from(&file[..]).unwrap().converted());
+    assert!(!converted.node(1).needs_conversion());
+}
+
+#[test]
 fn a_cluster_with_positions_rejects_what_only_names_can_store() {
     let mut cluster = cluster_of::<ByPosition<Tagged>>(1);
     restart::<Store<Tagged>>(&mut cluster, [1]);

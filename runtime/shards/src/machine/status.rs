@@ -137,10 +137,16 @@ impl Node {
         }
     }
 
-    /// Whether the shards' type asks for names, but the cluster stores positions.
-    pub(crate) fn needs_conversion(&self) -> bool {
-        self.view.config.encoding == Encoding::Names
-            && self.view.table.encoding() == Some(Encoding::Positions)
+    /// Whether the shards' type asks for names, but the cluster stores positions, or a replica on this node was restored
+    /// from a snapshot that has them. Not part of the public API.
+    #[doc(hidden)]
+    pub fn needs_conversion(&self) -> bool {
+        if self.view.config.encoding != Encoding::Names {
+            return false;
+        }
+
+        self.view.table.encoding() == Some(Encoding::Positions)
+            || self.groups.iter().any(|(_, replica)| replica.replicated.state.is_from_positions())
     }
 
     pub(crate) fn is_settled(&self) -> bool {
