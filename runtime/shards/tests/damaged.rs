@@ -168,6 +168,9 @@ fn rescue_in_order<'a>(directories: impl Iterator<Item = &'a PathBuf>) -> Rescue
 pub(crate) fn a_rescue_counts_only_the_nodes_with_an_intact_wal() {
     let cluster = Stopped::new();
     let [one, two, stale] = [1, 2, 3].map(|id| cluster.directory(id));
+    // The damage must be noticed even if no peer has seen the lost records.
+    fs::remove_file(stale.join("MARKS")).unwrap();
+
     let complete = Rescued { has_loss: false, balance: cluster.balance };
     let uncertain = Rescued { has_loss: true, balance: cluster.balance };
     assert_eq!(rescue(&[&one, &stale]), complete);
