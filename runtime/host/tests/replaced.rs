@@ -3,7 +3,7 @@
 use std::fs;
 
 use crate::common::{Cluster, loopback, soon, wait_until};
-use quorate_host::{Folder, FolderError, Listener, OpenError, RunError};
+use quorate_host::{Folder, FolderError, Listener, OpenError, RunError, begin_from};
 use quorate_machine::{NodeId, Tag};
 
 #[tokio::test]
@@ -107,6 +107,16 @@ fn a_single_node_corrects_a_wrong_list_that_an_upgrade_has_stored() {
     fs::remove_file(cluster.data(1).join("MEMBERS")).unwrap();
     drop(cluster.open(1).unwrap());
     assert_eq!(Folder::founders(&cluster.data(1)).unwrap(), Some([NodeId(1)].into()));
+}
+
+#[test]
+fn a_single_node_starts_from_data_in_a_directory_that_was_opened_without_a_list() {
+    let mut cluster = Cluster::new(1);
+    let folder = Folder::open(&cluster.data(1), cluster.config(1).identity).unwrap();
+    begin_from(&folder, &[NodeId(1)].into(), [&b"backup"[..]]).unwrap();
+    drop(folder);
+
+    assert!(cluster.open(1).unwrap().host.is_restored());
 }
 
 /// An idle host syncs nothing, so its WAL cannot notice.
