@@ -166,12 +166,13 @@ impl Cluster {
 /// since the peer that knows it by another directory may be left over from an earlier restore.
 ///
 /// # Errors
-/// If this cannot be written.
+/// If this cannot be written, or the directory has other initial members.
 pub fn begin_from<'a>(
     folder: &Folder,
     founders: &BTreeSet<NodeId>,
     data: impl IntoIterator<Item = &'a [u8]>,
 ) -> io::Result<()> {
+    folder.store_founders(founders).map_err(io::Error::other)?;
     folder.write_text(CLUSTER, &text_of(derive_id(founders, data)))
 }
 
