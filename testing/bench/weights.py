@@ -1,10 +1,11 @@
 #!/usr/bin/env python3
 """Prints what each primitive adds to a project, beside its best-known peer, as Markdown.
 
-Each crate is the only dependency of a new package, without its optional features. Lines are those of the crate and of
-the crates of its project that are compiled for it. They are counted after `rustfmt` with its default settings, without
-empty lines, comments and unit tests. Dependencies are all other crates that are compiled, the project's own too. Seconds
-are the CPU time of a first `cargo build`. Lines and seconds are rounded to two digits.
+Each crate is the only dependency of a new package: ours with its default features, which have its algorithms, and the peer
+without optional ones. Lines are those of the crate and of the crates of its project that are compiled for it. They are
+counted after `rustfmt` with its default settings, without empty lines, comments and unit tests. Dependencies are all other
+crates that are compiled, the project's own too. Seconds are the CPU time of a first `cargo build`. Lines and seconds are
+rounded to two digits.
 
 Arguments such as `raft` select rows.
 """
@@ -20,7 +21,7 @@ import tempfile
 from pathlib import Path
 
 root = Path(__file__).resolve().parents[2]
-# The versions that the other benchmarks use. Our crates have no default features, so the peers' are turned off.
+# The versions that the other benchmarks use.
 PEERS = {
     "raft": ("raft", 'version = "0.7", features = ["protobuf-codec"]'),  # It does not compile without a codec.
     "paxos": ("omnipaxos", 'version = "0.2"'),
@@ -108,8 +109,8 @@ def weigh(project, name, source):
     """Returns the version, and the cells of the table. The names of the project's crates start with `project`."""
     with tempfile.TemporaryDirectory() as folder:
         Path(folder, "src").mkdir()
-        Path(folder, "src/lib.rs").touch()
-        dependency = f"{name} = {{ {source}, default-features = false }}"
+        Path(folder, "src/lib.rs").write_text(f"use {name.replace('-', '_')} as _;\n")
+        dependency = f"{name} = {{ {source} }}"
         Path(folder, "Cargo.toml").write_text(f'[package]\nname = "user"\nedition = "2024"\n[dependencies]\n{dependency}\n')
         shutil.copy(root / "Cargo.lock", folder)  # for the same versions
         # Ours come by path, which alone would make their build incremental.
@@ -135,7 +136,7 @@ def main():
     for crate in crates:
         peer, source = PEERS[crate]
         _, ours = weigh("quorate", f"quorate-{crate}", f"path = {json.dumps(str(root / crate), ensure_ascii=False)}")
-        version, theirs = weigh(peer, peer, source)
+        version, theirs = weigh(peer, peer, f"{source}, default-features = false")
         print(f"| `quorate-{crate}` | {ours} | {peer} {version} | {theirs} |", flush=True)
 
 
