@@ -6,7 +6,7 @@ use quorate_kv::{
     Condition, End, Expiry, Operation, Query, Reply, Set, SetAnswer, Step, Transaction, TtlShape,
     core::{Command, Config, Core, Event},
 };
-use quorate_machine::{Lab, NodeId, Tag};
+use quorate_machine::{Input, Lab, Machine as _, NodeId, OutboxOf, Tag};
 use quorate_quorum::Voters;
 
 /// The correct wall clock time at the start of a test.
@@ -204,6 +204,31 @@ pub(crate) fn a_key_that_expired_during_an_outage_is_not_read() {
 
         assert_eq!(cluster.read(follower, query), expected);
     }
+}
+
+/// A single node answers a read in a wake. If the key is overdue, that wake proposes a tick as well.
+#[test]
+fn a_wake_that_finds_an_overdue_key_moves_the_deadline() {
+    let id = NodeId(1);
+    let mut lab = Lab::<Core>::new();
+    lab.start(id, Config::new(quorate_raft::Config::new(id, Voters::majority([id]).unwrap()))).unwrap();
+    lab.submit(id, Command::NewCluster);
+    lab.run(Duration::from_secs(5));
+    let operations = vec![set("token", Expiry::Ends(End::AfterMs(60_000)))];
+    lab.submit(id, Command::Write { at_ms: START_MS, operations });
+    lab.run(Duration::from_secs(1));
+
+    let now = lab.now();
+    let mut core = lab.node(id).unwrap().clone();
+    let mut out = OutboxOf::<Core>::new();
+    let log_end = core.raft().status().last.index;
+    let queries = vec![Query::Get { key: "token".into() }];
+    let command = Command::Read { at_ms: START_MS + DAY_MS, queries };
+    core.step(now, Input::Submit { tag: Tag(100), command }, &mut out);
+    core.step(now, Input::Wake, &mut out);
+
+    assert!(core.deadline().is_none_or(|at| at > now), "{:?} is due at {now:?}", core.deadline());
+    assert!(core.raft().status().last.index > log_end, "the read has proposed no tick");
 }
 
 #[test]

@@ -25,6 +25,11 @@ impl OverdueReads {
         self.found.push((tag, log_ms, reads));
     }
 
+    /// Whether a read is ready for its next command.
+    pub(super) const fn can_continue(&self) -> bool {
+        !self.found.is_empty() || !self.ready.is_empty()
+    }
+
     /// Whether the write with this tag is the tick of a read.
     pub(super) fn has_tick(&self, tag: Tag) -> bool {
         self.ticking.contains_key(&tag)
