@@ -211,12 +211,11 @@ fn operation(g: &mut Gen) -> Operation {
 
 /// Messages of leaders, candidates and followers. Some of them, and some entries, are invalid.
 fn body(g: &mut Gen, status: &Status) -> Body {
-    let round = near(g, 1);
+    // The encoding reserves the highest bit of an incarnation, and of the round that a rejection repeats.
+    let round = near(g, 1) & (u64::MAX >> 1);
     // Raft counts entries, and no log gets near the largest number.
     let index = Index(near(g, status.last.index.0) % (1 << 48));
     let last = LogId { term: Term(near(g, status.last.term.0)), index };
-    // The encoding reserves the highest bit of these two.
-    let rejected_round = round & (u64::MAX >> 1);
     let incarnation = near(g, 1) & (u64::MAX >> 1);
     let some_bytes: Bytes = (0..below(g, 30)).map(|_| u8::arbitrary(g)).collect();
 
@@ -229,8 +228,8 @@ fn body(g: &mut Gen, status: &Status) -> Body {
             Body::Append { prev: last, entries, committed: Index(near(g, status.committed.0)), round }
         }
         5 => Body::Appended { matched: index, round },
-        6 if bool::arbitrary(g) => Body::Rejected { prev: index, hint: last, round: rejected_round },
-        6 => Body::RejectedWithRanges { prev: index, hint: last, round: rejected_round },
+        6 if bool::arbitrary(g) => Body::Rejected { prev: index, hint: last, round },
+        6 => Body::RejectedWithRanges { prev: index, hint: last, round },
         7 => {
             let part = u32::try_from(below(g, 2)).unwrap();
             Body::Snapshot { last, part, parts: 2, bytes: some_bytes, round }
