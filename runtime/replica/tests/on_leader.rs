@@ -127,8 +127,8 @@ impl Durable for Sum {
     }
 
     fn checkpoint(&self, record: &mut dyn FnMut((u64, u64))) {
-        // Each filler record takes 11 bytes. The sum before it is 0, so each record resets the image.
-        for _ in 0..self.settings.ballast / 11 {
+        // Each filler record takes 15 bytes with its length. The sum before it is 0, so each record resets the image.
+        for _ in 0..self.settings.ballast / 15 {
             record((u64::MAX, 0));
         }
         record((self.total, 0));
