@@ -211,7 +211,7 @@ fn operation(g: &mut Gen) -> Operation {
 
 /// Messages of leaders, candidates and followers. Some of them, and some entries, are invalid.
 fn body(g: &mut Gen, status: &Status) -> Body {
-    // The encoding reserves the highest bit of an incarnation, and of the round that a rejection repeats.
+    // The encoding reserves the highest bit of an incarnation, and of the round that a rejection echoes.
     let round = near(g, 1) & (u64::MAX >> 1);
     // Raft counts entries, and no log gets near the largest number.
     let index = Index(near(g, status.last.index.0) % (1 << 48));
