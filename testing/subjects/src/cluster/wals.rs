@@ -6,7 +6,7 @@
 //! node 1. A wrong path is a time in which only the second one is up. If both are up, they share the node's messages.
 //! The highest id is no initial member, and joins.
 
-use core::time::Duration;
+use core::{ops::Range, time::Duration};
 
 use quorate_consistency::spec::Register;
 use quorate_machine::{Chance, Durable, Effect, NodeId, Rng, Seed, Tag, Time};
@@ -30,6 +30,9 @@ const FOREVER: Duration = Duration::from_secs(3_600);
 const SAFETY: Duration = Duration::from_secs(8);
 /// Distinguishes the operator's timer from that of the service.
 const REPAIR: u64 = 1;
+/// When the operator pauses, after its node's start. It retries an impossible addition forever, so without a pause
+/// every check for unanswered commands could find one.
+const PAUSE: Range<Duration> = Duration::from_secs(24)..Duration::from_secs(30);
 
 /// The log with a register service and an operator on each node.
 #[derive(Clone, Copy, Debug, Default)]
@@ -111,6 +114,7 @@ pub struct Operator {
     list: u64,
     /// What the operator would do now, if this node leads.
     repair: Option<Command>,
+    started_at: Time,
 }
 
 impl App<Log> for Operator {
@@ -118,6 +122,7 @@ impl App<Log> for Operator {
 
     fn on_start(&mut self, answers: &mut Answers<'_, Command, Self::Op>) {
         self.list = answers.rng().draw();
+        self.started_at = answers.now();
 
         let is_first_wal = answers.node() == NodeId(1) && self.service.disks_lost == 0;
         if self.scene.all_request || is_first_wal {
@@ -152,7 +157,8 @@ impl App<Log> for Operator {
             return;
         }
 
-        if let Some(command) = self.repair.take() {
+        let is_paused = PAUSE.contains(&answers.now().since(self.started_at));
+        if !is_paused && let Some(command) = self.repair.take() {
             answers.submit(command);
         }
         let delay = answers.rng().span(HEARTBEAT..2 * ELECTION_TIMEOUT);
@@ -208,7 +214,7 @@ impl Subject for Cluster {
     fn app(&self, node: NodeId, plan: &Plan) -> Operator {
         let service = changing().app(node, plan).reacting(0);
         let list = Rng::new(plan.seed).fork(streams::WALS).fork(node.0).below(80).min(19);
-        Operator { service, scene: Scene::of(plan), list, repair: None }
+        Operator { service, scene: Scene::of(plan), list, repair: None, started_at: Time::ZERO }
     }
 
     fn command(&self, k: u64, rng: &mut Rng) -> Command {
