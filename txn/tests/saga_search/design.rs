@@ -226,7 +226,11 @@ impl Design {
         if self.form != Form::Script {
             return Vec::new();
         }
-        [self.format.mark(), &(self.name.len() as u64).to_le_bytes(), self.name.as_bytes()].concat()
+        self.label_in(self.format)
+    }
+
+    fn label_in(&self, format: Format) -> Vec<u8> {
+        [format.mark(), &(self.name.len() as u64).to_le_bytes(), self.name.as_bytes()].concat()
     }
 
     pub(super) fn input(&self, order: Order) -> Bytes {
@@ -239,6 +243,11 @@ impl Design {
 
     /// The steps of a saga with this input, or `None` if no saga can have it.
     pub(super) fn steps(&self, input: &[u8]) -> Option<Vec<StepSpec>> {
+        // A client may retry a start after the script has changed from JSON to postcard.
+        if self.format != Format::Json && input.starts_with(&self.label_in(Format::Json)) {
+            return None;
+        }
+
         let has_label = self.form == Form::Script && input.starts_with(&self.label());
         let is_typed = has_label || self.format == Format::Json;
         if self.is_fixed() && !is_typed {
