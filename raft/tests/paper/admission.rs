@@ -2,7 +2,7 @@
 
 use quorate_raft::{
     Body, ClusterId, Command, Event, Hello, IgnoreReason, Image, LogId, Peer, Record, Refusal, Stage,
-    Standing, Term, Voters, WalId,
+    Standing, Term, Voters, Waiting, WalId,
 };
 
 use crate::{
@@ -249,6 +249,25 @@ pub(crate) fn a_message_of_another_cluster_does_not_override_a_pledge() {
     waiter.receive_addressed(OTHER_CLUSTER, waiter.lab.wal(id(1)));
     assert_eq!(waiter.stage(), Stage::Pledged);
     assert_eq!(waiter.lab.raft(id(1)).last_ignored().map(|it| it.reason), Some(IgnoreReason::OtherCluster));
+}
+
+#[test]
+pub(crate) fn a_node_names_the_lowest_sender_of_another_cluster() {
+    let mut waiter = Waiter::pledged();
+    let own = waiter.cluster();
+    waiter.hear_both(Stage::Admitted, own);
+    assert_eq!(waiter.stage(), Stage::Admitted);
+
+    for (from, cluster, named) in
+        [(3, OTHER_CLUSTER, 3), (2, OTHER_CLUSTER, 2), (3, OTHER_CLUSTER, 2), (2, own, 3)]
+    {
+        waiter.hear(from, Stage::Admitted, cluster);
+        let waiting = waiter.lab.raft(id(1)).waiting();
+        assert!(
+            matches!(waiting, Some(Waiting::OtherCluster { node, .. }) if node == id(named)),
+            "{waiting:?}"
+        );
+    }
 }
 
 #[test]

@@ -102,7 +102,8 @@ pub struct Names<S: Subject> {
     pub command: fn(&mut CommandOf<S>, &Renaming),
     /// Renames ids in a record.
     pub record: fn(&mut RecordOf<S>, &Renaming),
-    /// Renames ids in an event.
+    /// Renames ids in an event. It may erase an id that the machine picks from several equally valid ones, because it is
+    /// also applied to the events of the renamed machine, with a renaming that changes nothing.
     pub event: fn(&mut EventOf<S>, &Renaming),
     /// Renames ids in an image.
     pub image: fn(&mut ImageOf<S>, &Renaming),
@@ -159,7 +160,7 @@ impl<S: Subject> Names<S> {
 }
 
 /// Symmetry: permuting the node ids permutes the behaviour in the same way. Only the order of messages to
-/// several peers may depend on their ids.
+/// several peers may depend on their ids, and the ids that [`Names::event`] erases.
 ///
 /// # Errors
 /// Returns the difference.
@@ -179,8 +180,15 @@ pub fn commutes_with_renaming<S: Scripted>(subject: &S, g: &mut Gen) -> Result<F
         Ok(())
     })?;
 
+    let unchanged = Renaming { names: Vec::new() };
     for ((step, (now, input)), expected) in script.into_iter().enumerate().zip(expected_steps) {
-        let effects = second.feed(now, names.input(input, &by))?;
+        let mut effects = second.feed(now, names.input(input, &by))?;
+        for effect in &mut effects {
+            if let Effect::Emit(event) = effect {
+                (names.event)(event, &unchanged);
+            }
+        }
+
         let actual = (described(effects), second.machine.deadline());
         if expected != actual {
             return Err(format!(

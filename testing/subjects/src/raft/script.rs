@@ -3,8 +3,9 @@
 #[path = "../cluster/script.rs"]
 mod common;
 
+use quorate_machine::NodeId;
 use quorate_quorum::Voters;
-use quorate_raft::{Body, Config, Event, Message, Record, Refusal, Rejected, Term, Waiting};
+use quorate_raft::{Body, Config, Event, Message, Record, Refusal, Term, Waiting};
 use quorate_sim::laws::Names;
 
 use super::Cluster;
@@ -31,19 +32,17 @@ fn names() -> Option<Names<Cluster>> {
             }
         },
         event: |event, by| {
-            if let Event::Role { leader: Some(id), .. }
-            | Event::Rejected {
-                error:
-                    Rejected {
-                        reason:
-                            Refusal::NotAMember { node: id }
-                            | Refusal::Waiting(Waiting::OtherCluster { node: id, .. }),
-                        ..
-                    },
-                ..
-            } = event
-            {
+            if let Event::Role { leader: Some(id), .. } = event {
                 by.rename(id);
+            }
+            if let Event::Rejected { error, .. } = event {
+                if let Refusal::NotAMember { node } = &mut error.reason {
+                    by.rename(node);
+                }
+                // Of several senders from other clusters, a node names the one with the lowest id.
+                if let Refusal::Waiting(Waiting::OtherCluster { node, .. }) = &mut error.reason {
+                    *node = NodeId(0);
+                }
             }
         },
         image: |image, by| {
