@@ -23,7 +23,7 @@ pub(super) const fn are_lost(plan: &Plan) -> bool {
 
 pub fn plan(seed: u64) -> Plan {
     let mut rng = Rng::new(seed).fork(streams::WALS_PLAN);
-    let mut plan = super::plan(seed | LOST_WALS);
+    let mut plan = super::plan(LOST_WALS | (seed & 0xffff_ffff));
     if rng.below(2) == 0 {
         // Messages of the first start, and of lost WALs, arrive again much later.
         plan.network.replay = Chance::ppm(200_000);
