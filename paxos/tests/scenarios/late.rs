@@ -3,7 +3,7 @@
 
 use core::time::Duration;
 
-use quorate_paxos::log::{Body, Role};
+use quorate_paxos::log::{Body, Command, Role};
 
 use super::{
     lab::{ELECTION, Lab, id},
@@ -178,4 +178,26 @@ pub fn a_node_never_mixes_the_chunks_of_two_snapshots() {
     lab.allow(|_, _, _| true);
     lab.pass(4 * ELECTION);
     assert_eq!(lab.state(id(3)), "ba");
+}
+
+#[test]
+pub fn a_node_that_is_removed_while_it_writes_a_promise_sends_none() {
+    let mut lab = cluster(&[1, 2, 3]);
+    lab.allow(|from, to, body| from != 3 && to != 3 && (from == 1 || *body != Body::PreVote));
+    let prepare = lab.intercept(1, 3, |body| *body == Body::Prepare);
+    assert_eq!(lab.elect(), id(1));
+    lab.change_voters(id(1), &[1, 2]);
+    lab.pass(ELECTION);
+
+    // The responses to its read tell node 3 of the new epoch.
+    lab.net.delay_disk(id(3), Duration::MAX);
+    lab.net.send(id(1), id(3), prepare);
+    lab.allow(|_, _, body| !matches!(body, Body::Promised { .. }));
+    lab.net.submit(id(3), Command::Read);
+    lab.pass(ELECTION);
+    assert!(!lab.log(id(3)).voters().contains(id(3)));
+
+    lab.net.delay_disk(id(3), Duration::ZERO);
+    lab.pass(MOMENT);
+    assert_eq!(lab.net.lost(), []);
 }
