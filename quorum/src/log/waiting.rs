@@ -40,7 +40,7 @@ pub enum Waiting {
     /// This node has no leader, and receives messages from another cluster than that of its WAL.
     #[non_exhaustive]
     OtherCluster {
-        /// The sender. Of several, it is the one with the lowest id.
+        /// The sender. If there are several, this is the one with the lowest id.
         node: NodeId,
     },
 }

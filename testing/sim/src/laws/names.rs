@@ -159,8 +159,8 @@ impl<S: Subject> Names<S> {
     }
 }
 
-/// Symmetry: permuting the node ids permutes the behaviour in the same way. Only the order of messages to
-/// several peers may depend on their ids, and the ids that [`Names::event`] erases.
+/// Symmetry: permuting the node ids permutes the behaviour in the same way. Only two things may depend on the
+/// ids: the order of messages to several peers, and the ids that [`Names::event`] erases.
 ///
 /// # Errors
 /// Returns the difference.

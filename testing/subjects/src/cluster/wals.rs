@@ -30,8 +30,8 @@ const FOREVER: Duration = Duration::from_secs(3_600);
 const SAFETY: Duration = Duration::from_secs(8);
 /// Distinguishes the operator's timer from that of the service.
 const REPAIR: u64 = 1;
-/// When the operator pauses, after its node's start. It retries an impossible addition forever, so without a pause
-/// every check for unanswered commands could find one.
+/// The time after its node's start in which the operator submits nothing. The operator retries an impossible addition
+/// forever, so the pause must outlast the outcome timeout and one interval between liveness checks.
 const PAUSE: Range<Duration> = Duration::from_secs(24)..Duration::from_secs(30);
 
 /// The log with a register service and an operator on each node.
