@@ -29,15 +29,9 @@ pub(crate) type Dots = Few<Dot>;
 /// It is like a [`VClock`](quorate_vclock::VClock), but needs no allocation for up to three origins, because
 /// every message and response contains one.
 #[doc(alias("VersionVector", "VectorClock"))]
-#[derive(Default, PartialEq, Eq, Hash)]
+#[derive(Clone, Default, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize))]
-pub struct Clock(SmallVec<[(Origin, NonZeroU64); 3]>);
-
-impl Clone for Clock {
-    fn clone(&self) -> Self {
-        Self(SmallVec::from_slice(&self.0)) // copies memory, unlike the derived method
-    }
-}
+pub struct Clock(SmallVec<(Origin, NonZeroU64), 3>);
 
 impl Clock {
     /// The number of writes of this origin that were seen.
@@ -117,7 +111,7 @@ impl Clock {
 
     /// Keeps only the writes that both clocks have seen.
     pub(crate) fn intersect(&mut self, other: &Self) {
-        self.0.retain(|(origin, count)| {
+        self.0.retain_mut(|(origin, count)| {
             let Some(theirs) = NonZeroU64::new(other.get(*origin)) else { return false };
             *count = theirs.min(*count);
             true
@@ -156,7 +150,7 @@ impl<'de> serde::Deserialize<'de> for Clock {
     fn deserialize<D: serde::Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         #[derive(serde::Deserialize)]
         #[serde(rename = "Clock")]
-        struct Unchecked(SmallVec<[(Origin, NonZeroU64); 3]>);
+        struct Unchecked(SmallVec<(Origin, NonZeroU64), 3>);
 
         let Unchecked(entries) = Unchecked::deserialize(deserializer)?;
         if !entries.is_sorted_by(|(left, _), (right, _)| left < right) {

@@ -9,7 +9,7 @@ use super::domains::Share;
 use crate::{hash::KeyHash, nodes::NodeIx, place::Place, walk::Walk};
 
 /// A short list of nodes that have a replica.
-pub(super) type Preset = SmallVec<[NodeIx; 8]>;
+pub(super) type Preset = SmallVec<NodeIx, 8>;
 
 /// The failure domains of a level that a rule names. The parent of the widest level's domains is 0.
 pub(super) trait DomainLevel: Copy {
@@ -32,7 +32,7 @@ pub(super) struct CachedPreferences<'a, P> {
     place: &'a P,
     hash: KeyHash,
     walk: Walk,
-    walked: SmallVec<[NodeIx; 16]>,
+    walked: SmallVec<NodeIx, 16>,
 }
 
 impl<'a, P: Place> CachedPreferences<'a, P> {
@@ -85,13 +85,13 @@ pub(super) fn choose<P: Place>(
 #[derive(Default)]
 struct Counts {
     /// Pairs of a domain and its count.
-    by_domain: SmallVec<[(u32, u32); 8]>,
+    by_domain: SmallVec<(u32, u32), 8>,
 }
 
 impl Counts {
     /// All replicas in the single root domain.
     fn of_all(copies: u32) -> Self {
-        Self { by_domain: SmallVec::from_slice(&[(0, copies)]) }
+        Self { by_domain: SmallVec::from_iter([(0, copies)]) }
     }
 
     fn get(&self, domain: u32) -> u32 {
@@ -110,7 +110,7 @@ impl Counts {
 struct Round<L> {
     level: L,
     /// For each parent domain that has replicas: the shares of its domains.
-    shares: SmallVec<[(u32, Share); 4]>,
+    shares: SmallVec<(u32, Share), 4>,
     taken: Counts,
 }
 

@@ -4,7 +4,7 @@ use smallvec::SmallVec;
 
 use crate::nodes::NodeIx;
 
-pub(super) type Places = SmallVec<[Option<NodeIx>; 8]>;
+pub(super) type Places = SmallVec<Option<NodeIx>, 8>;
 
 /// The nodes of the replicas, and the number of replicas that could not be placed.
 #[derive(Clone, Debug, PartialEq, Eq)]
