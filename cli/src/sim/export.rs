@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use quorate_sim::Plan;
-use quorate_subjects::simulation::{HistoryFormat, Simulation};
+use quorate_tools::simulation::{HistoryFormat, Simulation};
 
 use crate::problem::Problem;
 

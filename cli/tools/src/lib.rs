@@ -25,6 +25,7 @@ pub mod problem;
 pub mod recorded;
 pub mod reply;
 pub mod ring;
+pub mod simulation;
 pub mod terminal;
 pub mod text;
 pub mod units;

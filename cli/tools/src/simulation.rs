@@ -1,5 +1,7 @@
 //! The clusters that `quorate sim` runs, behind a non-generic interface. The simulator is then compiled once
-//! per state machine, in this optimised crate, and not again in the command.
+//! per state machine, in this crate, which the full tier optimizes.
+
+pub mod kv;
 
 use core::ops::Range;
 
@@ -9,8 +11,7 @@ use quorate_sim::{
     export::Exported,
     run_recorded,
 };
-
-use crate::{kv, paxos, raft};
+use quorate_subjects::{paxos, raft};
 
 /// Raft's replicated log.
 pub static RAFT: &dyn Simulation = &raft::Cluster;

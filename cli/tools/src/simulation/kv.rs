@@ -1,6 +1,7 @@
 //! Simulated nodes of the example key-value store. Histories of GET, SET, SET NX, APPEND and DEL must be
 //! linearizable, no command may be applied twice, nodes that have applied the same entries must be equal, and
 //! each command must end with exactly one event.
+#![allow(clippy::unwrap_used, clippy::panic, reason = "a simulation fails loudly")]
 
 use core::time::Duration;
 use std::collections::BTreeSet;
@@ -19,8 +20,7 @@ use quorate_sim::{
     Answers, App, Bounds, Call, Invariant, Linearizable, Marks, Plan, Portrait, Step, StepKind, Subject,
     View, generate,
 };
-
-use crate::raft_spec::{self, Settings};
+use quorate_subjects::raft_spec::{self, Settings};
 
 /// A node of the store with its clients.
 #[derive(Clone, Copy, Debug)]
