@@ -31,11 +31,12 @@ pub struct Seed {
 impl Seed {
     /// A new seed, from the random number generator and the clock of the operating system.
     ///
-    /// It needs the feature `random`, which is on by default and links `std`.
+    /// It needs the feature `random`, which is on by default and links `std`. A target without an operating system,
+    /// such as `wasm32-unknown-unknown`, lacks this function: use [`from_parts`](Self::from_parts) there.
     ///
     /// # Panics
     /// If the operating system provides no random numbers, like the standard library's `HashMap::new`.
-    #[cfg(feature = "random")]
+    #[cfg(all(feature = "random", not(any(target_os = "none", target_os = "unknown"))))]
     pub fn random() -> Self {
         let number = getrandom::u64().expect("the operating system provides random numbers");
         // A clock before 1970 must not give every start the same time.
