@@ -5,6 +5,7 @@
 # Needs valgrind. Subtracts a run of N operations from one of 2N, so start-up is not counted.
 set -eu
 cd "$(dirname "$0")/../.."
+export CARGO_TARGET_DIR="${CARGO_TARGET_DIR:-target}"
 
 operation=${1:-}
 engines='quorate-node quorate-node-list quorate-paxos quorate-paxos-list raft-rs raft-rs-tuned raft-io'
@@ -23,8 +24,8 @@ shift
 engines=${*:-$engines}
 count=16384
 
-cargo build --quiet --release --locked -p quorate-bench-logs --bin raft_cluster --bin raft_allocations
-bin=${CARGO_TARGET_DIR:-target}/release
+cargo build --quiet --release --locked --manifest-path testing/bench/Cargo.toml -p quorate-bench-logs --bin raft_cluster --bin raft_allocations
+bin=$CARGO_TARGET_DIR/release
 scratch=$(mktemp -d)
 trap 'rm -rf "$scratch"' EXIT
 

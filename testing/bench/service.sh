@@ -2,7 +2,8 @@
 # Measures writes of a running quorate-service and of hiqlite. `testing/bench/service.sh --help` lists the options.
 set -eu
 cd "$(dirname "$0")/../.."
-target=${CARGO_TARGET_DIR:-target}
+export CARGO_TARGET_DIR="${CARGO_TARGET_DIR:-target}"
+target=$CARGO_TARGET_DIR
 case "$*" in *hiqlite*)
     mkdir -p "$target/hiqlite"
     cat >"$target/hiqlite/Cargo.toml" <<EOF
@@ -22,4 +23,4 @@ tokio = { version = "1", features = ["rt-multi-thread"] }
 EOF
     cargo build --release --manifest-path "$target/hiqlite/Cargo.toml" --target-dir "$target"
 esac
-exec cargo run --release --locked -p quorate-bench-store --bin service -- "$@"
+exec cargo run --release --locked --manifest-path testing/bench/Cargo.toml -p quorate-bench-store --bin service -- "$@"

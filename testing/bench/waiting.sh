@@ -3,12 +3,13 @@
 # Usage: waiting.sh [PREFIX]...   The default is all cases. Needs valgrind.
 set -eu
 cd "$(dirname "$0")/../.."
+export CARGO_TARGET_DIR="${CARGO_TARGET_DIR:-target}"
 
 # Debug assertions scan whole queues, so this needs the release profile.
-cargo build --quiet --release --locked -p quorate-bench-waiting
+cargo build --quiet --release --locked --manifest-path testing/bench/Cargo.toml -p quorate-bench-waiting
 scratch=$(mktemp -d)
 trap 'rm -rf "$scratch"' EXIT
 
 valgrind --quiet --tool=callgrind --callgrind-out-file="$scratch/profile" \
     --toggle-collect=waiting::callgrind::counted --dump-after=waiting::callgrind::dump_counts \
-    "${CARGO_TARGET_DIR:-target}/release/waiting" "$scratch/profile" "$@"
+    "$CARGO_TARGET_DIR/release/waiting" "$scratch/profile" "$@"
