@@ -26,7 +26,7 @@ jobs:
       # A fixed version, because each release of clippy adds lints.
       RUSTUP_TOOLCHAIN: 1.100.1
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
       - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal --component clippy,rustfmt --no-self-update
       - run: bash .ci/check
 
@@ -41,8 +41,8 @@ jobs:
     env:
       RUSTUP_TOOLCHAIN: 1.100.1
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
       - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal --no-self-update
       - if: contains(fromJSON('["full-protocols", "mutants"]'), matrix.steps)
-        run: cargo install --locked cargo-nextest --version 0.9.143
+        run: cargo install --locked cargo-nextest --version 0.9.155
       - run: .ci/run ${{ matrix.steps }}

@@ -16,7 +16,7 @@ jobs:
       CARGO_INCREMENTAL: "0"
       RUSTUP_TOOLCHAIN: 1.100.1
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
       - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal --no-self-update
-      - run: cargo install --locked cargo-nextest --version 0.9.143
+      - run: cargo install --locked cargo-nextest --version 0.9.155
       - run: .ci/new-seeds 60
