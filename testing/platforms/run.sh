@@ -25,7 +25,7 @@ unpack_qemu() (
 
 # Sets `program`. Overflow checks and debug assertions are on for every target.
 compile() { # target of rustc, arguments of `cargo rustc`
-  /usr/bin/cargo rustc --ignore-rust-version --locked --quiet --package quorate-platforms --target "$@"
+  /usr/bin/cargo rustc "${cross_options[@]}" --quiet --package quorate-platforms --target "$@"
   program=$CARGO_TARGET_DIR/$1/debug/quorate-platforms
 }
 
