@@ -8,6 +8,7 @@ mod counter;
 mod extreme_settings;
 #[path = "../../../runtime/service/examples/seats/hall.rs"]
 mod hall;
+mod hashring;
 mod initial_voters;
 mod list;
 mod names;

@@ -12,6 +12,8 @@ use crate::{
     running::{copy, path_of},
 };
 
+const COMMITS: [&str; 2] = ["a3471d22", "0dc5e1b4"];
+
 fn config(directory: &Path) -> Config {
     Config::new("orders", 1, directory.join("1"), [(1, "127.0.0.1:0")]).unwrap()
 }
@@ -30,11 +32,13 @@ fn continue_service(node: &Node<Sessions<Orders>>, items: &[&str]) {
 
 #[test]
 fn a_service_continues_with_and_without_a_snapshot() {
-    for stored in ["a3471d22/service", "a3471d22/service-log", "a3471d22/service-checksum"] {
-        let data = copy(stored);
-        let start = || Node::start(config(data.path()), initial_state("initial")).unwrap();
-        continue_service(&start(), &["initial", "first", "last"]);
-        continue_service(&start(), &["initial", "first", "last", "today"]);
+    for commit in COMMITS {
+        for stored in ["service", "service-log", "service-checksum"] {
+            let data = copy(&format!("{commit}/{stored}"));
+            let start = || Node::start(config(data.path()), initial_state("initial")).unwrap();
+            continue_service(&start(), &["initial", "first", "last"]);
+            continue_service(&start(), &["initial", "first", "last", "today"]);
+        }
     }
 }
 
@@ -43,6 +47,8 @@ fn a_stored_log_rejects_another_initial_state() {
     for (stored, words) in [
         ("a3471d22/service-log", r#"the field "item" differs"#),
         ("a3471d22/service-checksum", "its checksum differs"),
+        ("0dc5e1b4/service-log", r#"the field "item" differs"#),
+        ("0dc5e1b4/service-checksum", "its checksum differs"),
     ] {
         let data = copy(stored);
         let node = Node::start(config(data.path()), initial_state("another")).unwrap();
@@ -53,6 +59,7 @@ fn a_stored_log_rejects_another_initial_state() {
     }
 }
 
+/// `0dc5e1b4` writes the same file.
 #[test]
 fn a_service_starts_from_a_backup() {
     let data = tempfile::tempdir().unwrap();
@@ -61,8 +68,8 @@ fn a_service_starts_from_a_backup() {
     continue_service(&node, &["initial", "first"]);
 }
 
-fn continue_database(node: &Node<Persistent<OrderTable>>) {
-    let session = fs::read_to_string(path_of("a3471d22/persistent.session")).unwrap().parse().unwrap();
+fn continue_database(commit: &str, node: &Node<Persistent<OrderTable>>) {
+    let session = fs::read_to_string(path_of(commit).join("persistent.session")).unwrap().parse().unwrap();
     assert_eq!(block_on(node.write_once(session, 1, order("a duplicate"))), Ok(Receipt { orders: 1 }));
     assert_eq!(block_on(node.write_once(session, 2, order("today"))), Ok(Receipt { orders: 3 }));
 
@@ -73,15 +80,20 @@ fn continue_database(node: &Node<Persistent<OrderTable>>) {
 
 #[test]
 fn a_database_continues_with_the_entry_that_only_its_log_has() {
-    let data = copy("a3471d22/persistent");
-    let table = serde_json::from_slice(&fs::read(path_of("a3471d22/persistent.database")).unwrap()).unwrap();
-    continue_database(&Node::start_persistent(config(data.path()), Persistent::new(table)).unwrap());
+    for commit in COMMITS {
+        let data = copy(&format!("{commit}/persistent"));
+        let database = fs::read(path_of(commit).join("persistent.database")).unwrap();
+        let table = Persistent::new(serde_json::from_slice(&database).unwrap());
+        continue_database(commit, &Node::start_persistent(config(data.path()), table).unwrap());
+    }
 }
 
 #[test]
 fn a_database_starts_from_a_backup() {
-    let data = tempfile::tempdir().unwrap();
-    let backup = File::open(path_of("a3471d22/persistent.backup")).unwrap();
-    let table = Persistent::new(OrderTable::default());
-    continue_database(&Node::start_persistent_from(backup, config(data.path()), table).unwrap());
+    for commit in COMMITS {
+        let data = tempfile::tempdir().unwrap();
+        let backup = File::open(path_of(commit).join("persistent.backup")).unwrap();
+        let table = Persistent::new(OrderTable::default());
+        continue_database(commit, &Node::start_persistent_from(backup, config(data.path()), table).unwrap());
+    }
 }

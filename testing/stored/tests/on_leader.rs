@@ -55,7 +55,7 @@ fn payment(number: u64) -> String {
 
 #[test]
 fn the_sagas_of_a_leader_continue() {
-    for data in ["117ec2b6/on_leader", "2c572f8c/on_leader"] {
+    for data in ["117ec2b6/on_leader", "2c572f8c/on_leader", "0dc5e1b4/on_leader"] {
         let mut lab = stored::<OnLeader<Executor>>(data, &[NODE]);
         assert!(lab.disk(NODE).unwrap().snapshot.is_some());
 

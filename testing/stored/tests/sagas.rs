@@ -74,20 +74,24 @@ fn charges(node: NodeId) -> Config {
 
 #[test]
 fn a_wal_with_an_id_keeps_its_keys_and_rejects_another_id() {
-    let mut lab = stored::<Executor>("1c46fc82/sagas", &[NODE]);
-    let other = NodeId(2);
-    assert_eq!(
-        lab.start(NODE, charges(other)),
-        Err(RecoverError::OtherNode { found: NODE, expected: other })
-    );
+    for (data, number) in
+        [("1c46fc82/sagas", 1_799_169_334_684_744_u64), ("0dc5e1b4/sagas-node", 1_799_536_792_001_159)]
+    {
+        let mut lab = stored::<Executor>(data, &[NODE]);
+        let other = NodeId(2);
+        assert_eq!(
+            lab.start(NODE, charges(other)),
+            Err(RecoverError::OtherNode { found: NODE, expected: other })
+        );
 
-    lab.start(NODE, charges(NODE)).unwrap();
-    lab.submit(NODE, Command::Start { id: None, plan: "order", input: "bob".into() });
-    lab.run(Duration::from_secs(1));
+        lab.start(NODE, charges(NODE)).unwrap();
+        lab.submit(NODE, Command::Start { id: None, plan: "order", input: "bob".into() });
+        lab.run(Duration::from_secs(1));
 
-    let calls = lab.node(NODE).unwrap().list().flat_map(|saga| saga.calls);
-    let keys: Vec<_> = calls.map(|call| call.key.to_string()).collect();
-    assert_eq!(keys, ["n1-1799169334684744-0", "n1-1799169334684745-0"]);
+        let calls = lab.node(NODE).unwrap().list().flat_map(|saga| saga.calls);
+        let keys: Vec<_> = calls.map(|call| call.key.to_string()).collect();
+        assert_eq!(keys, [format!("n1-{number}-0"), format!("n1-{}-0", number + 1)]);
+    }
 }
 
 /// Starts a saga in a new directory, and returns the key of its call.
@@ -120,9 +124,14 @@ fn orders() -> Script<(), String> {
 
 #[test]
 fn sagas_with_ids_finish_and_keep_their_outcomes() {
+    assert_sagas_with_ids_finish("0ff19e93/sagas");
+    assert_sagas_with_ids_finish("0dc5e1b4/sagas-ids");
+}
+
+fn assert_sagas_with_ids_finish(data: &str) {
     let script = orders();
     let start = |id: &str, input: &str| script.begin(Some(id), &input.to_owned()).unwrap();
-    let mut lab = stored::<Executor>("0ff19e93/sagas", &[NODE]);
+    let mut lab = stored::<Executor>(data, &[NODE]);
     lab.start(NODE, Config::new(NODE, vec![script.plan()])).unwrap();
     assert_eq!(lab.node(NODE).unwrap().outcome("forgotten"), None);
 

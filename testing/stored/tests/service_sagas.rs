@@ -15,14 +15,19 @@ use crate::running::{copy, path_of};
 
 #[tokio::test]
 async fn the_sagas_of_a_service_keep_their_keys_and_outcomes() {
-    let data = copy("2e6ea2e9/sagas");
+    assert_sagas_continue("2e6ea2e9").await;
+    assert_sagas_continue("0dc5e1b4").await;
+}
+
+async fn assert_sagas_continue(commit: &str) {
+    let data = copy(&format!("{commit}/sagas"));
     let config = Config::new("orders", 1, data.path().join("1"), [(1, "127.0.0.1:0")]).unwrap();
     let node = Node::start(config, SagaLog::default()).unwrap();
     let failed = Failed::default();
     let workers = [Worker::new(&order(), failed.clone())];
     let sagas = Sagas::start(node.clone(), Settings::default(), workers).await.unwrap();
 
-    let keys = fs::read_to_string(path_of("2e6ea2e9/sagas.keys")).unwrap();
+    let keys = fs::read_to_string(path_of(commit).join("sagas.keys")).unwrap();
     let calls = sagas.list().await.unwrap().into_iter().flat_map(|saga| saga.calls);
     assert_eq!(calls.map(|call| call.key.to_string()).collect::<Vec<_>>(), keys.lines().collect::<Vec<_>>());
 

@@ -10,8 +10,8 @@ use crate::{
     state_machines::{Accounts, Balances},
 };
 
-const RELEASES: [&str; 3] = ["1be35dc3", "117ec2b6", WITH_NAMES];
-const WITH_NAMES: &str = "2c572f8c";
+const RELEASES: [&str; 4] = ["1be35dc3", "117ec2b6", "2c572f8c", "0dc5e1b4"];
+const WITH_NAMES: [&str; 2] = ["2c572f8c", "0dc5e1b4"];
 
 /// The accounts `a` to `z` with 100 each, after these changes.
 fn balances(changes: &[(&str, i64)]) -> Balances {
@@ -70,7 +70,7 @@ async fn assert_accounts_are_kept<const N: usize>(
     assert_balances(&nodes[0], balances.clone()).await;
     let status = nodes[0].status().await.unwrap();
     assert_eq!(status.layout, Some(layout));
-    assert_eq!(status.encoding == Some(Encoding::Names), release == WITH_NAMES);
+    assert_eq!(status.encoding == Some(Encoding::Names), WITH_NAMES.contains(&release));
     assert_eq!(status.nodes, ids.to_vec());
     assert!(status.parts.iter().all(|part| part.nodes.len() == 2), "{:?}", status.parts);
     soon(nodes[1].transact(balances.keys().map(|name| (name.clone(), 1)))).await.unwrap();
@@ -101,7 +101,9 @@ async fn ranges_keep_their_accounts_and_bounds() {
 #[tokio::test]
 async fn a_restored_cluster_keeps_its_accounts_and_its_identity() {
     let changes = [("a", -30), ("z", 30), ("b", -12), ("m", 5), ("y", 7)];
-    assert_accounts_are_kept("11f889d4", "ranges", [1, 2, 3], Layout::Ranges, &changes).await;
+    for release in ["11f889d4", "0dc5e1b4/restored"] {
+        assert_accounts_are_kept(release, "ranges", [1, 2, 3], Layout::Ranges, &changes).await;
+    }
 }
 
 #[tokio::test]
@@ -117,10 +119,11 @@ async fn a_backup_restores_its_accounts_and_bounds() {
     restore("c3b4687a/shards.backup", |backup| backup, Encoding::Positions).await;
     restore("117ec2b6/shards.backup", |backup| backup, Encoding::Positions).await;
     restore("2c572f8c/shards.backup", |backup| backup, Encoding::Names).await;
+    restore("0dc5e1b4/shards.backup", |backup| backup, Encoding::Names).await;
 }
 
 #[tokio::test]
-async fn a_backup_of_the_last_release_converts_to_names() {
+async fn a_backup_by_position_converts_to_names() {
     restore("117ec2b6/shards.backup", Backup::converted, Encoding::Names).await;
 }
 

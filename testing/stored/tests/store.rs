@@ -82,6 +82,7 @@ async fn a_store_with_transactions_keeps_its_keys() {
 #[tokio::test]
 async fn a_store_that_has_watched_a_missing_key_keeps_its_keys() {
     assert_keys_are_kept("a95672fe/store", 1, &[("GET watched", "$1\r\n2\r\n")]).await;
+    assert_keys_are_kept("0dc5e1b4/store-watched", 1, &[("GET watched", "$1\r\n2\r\n")]).await;
 }
 
 /// The cluster was bootstrapped with node 1. Only the stored membership change says that node 2 replaced it.
@@ -111,7 +112,7 @@ async fn a_store_with_conditional_writes_keeps_its_keys() {
 async fn the_stores_of_the_other_releases_keep_their_keys() {
     let releases = [
         "c3b4687a", "20208aa5", "8d47aaad", "4474631e", "bd1ae58f", "3a1fa4d8", "41b22ef1", "2226cb42",
-        "117ec2b6",
+        "117ec2b6", "0dc5e1b4",
     ];
     for release in releases {
         assert_keys_are_kept(&format!("{release}/store"), 2, &KEPT_BY_1BE35DC3).await;
@@ -154,6 +155,7 @@ async fn a_store_without_a_wal_id_rejects_another_list_of_members() {
 async fn a_dump_is_restored() {
     assert_dump_is_restored("1be35dc3/store.dump").await;
     assert_dump_is_restored("117ec2b6/store.dump").await;
+    assert_dump_is_restored("0dc5e1b4/store.dump").await;
 }
 
 async fn assert_dump_is_restored(stored: &str) {
