@@ -1,8 +1,10 @@
 //! All tests of Paxos in one program, so that what they share is compiled and linked once.
 
 mod baseline;
+mod config_files;
 mod design;
 mod embedding;
+mod extreme_settings;
 mod laws;
 mod log;
 mod log_explore;

@@ -12,11 +12,13 @@ mod baseline;
 mod bursts;
 mod clusters;
 mod config;
+mod config_files;
 #[allow(unreachable_pub, reason = "the tests of the mutants call these as well")]
 mod deletions;
 mod digests;
 #[allow(unreachable_pub, reason = "the tests of the mutants call these as well")]
 mod disks;
+mod extreme_settings;
 mod few;
 mod flow;
 mod follower;

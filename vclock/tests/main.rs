@@ -10,6 +10,7 @@ mod broadcast;
 mod clocks;
 mod common;
 mod delivery;
+mod extreme_settings;
 mod sets;
 mod text;
 mod time;

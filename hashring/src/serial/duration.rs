@@ -1,6 +1,6 @@
 //! Durations in configuration files: text that jiff reads, or `secs` and `nanos` as serde writes them.
 //!
-//! A test in `quorate-stored` checks that the other crates read the same durations.
+//! The tests of this crate and of Raft share their cases, so that all crates read the same durations.
 
 use core::{fmt, time::Duration};
 

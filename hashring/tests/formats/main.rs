@@ -2,4 +2,5 @@
 //! takes a minute and saves nothing.
 
 mod config;
+mod config_files;
 mod values;

@@ -6,6 +6,7 @@
     reason = "these are tests, in which a flood needs a thread of its own"
 )]
 
+mod config_files;
 mod incidents;
 mod members;
 mod readme;

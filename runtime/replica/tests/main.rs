@@ -21,6 +21,7 @@ mod databases;
 mod endurance;
 mod envelope;
 mod explored;
+mod extreme_settings;
 mod initial_state;
 mod lab;
 mod ledger;

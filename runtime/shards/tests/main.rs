@@ -8,6 +8,7 @@ mod calls;
 mod cluster;
 mod damaged;
 mod encoding;
+mod extreme_settings;
 mod founding;
 mod lab;
 mod misread;

@@ -12,6 +12,7 @@ mod clock;
 mod command;
 #[cfg(target_os = "linux")]
 mod disk;
+mod extreme_settings;
 mod inline;
 mod large_commands;
 mod laws;

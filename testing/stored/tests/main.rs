@@ -1,11 +1,9 @@
-//! Opens data that released versions wrote (README.md describes how). It also has the other tests that need
-//! all crates: standard traits, configuration files and extreme settings.
+//! Opens data that released versions wrote (README.md describes how). It also checks the standard traits
+//! of all primitives.
 #![allow(clippy::panic, clippy::unwrap_used, reason = "a test fails by panicking")]
 
-mod config_files;
 mod conventions;
 mod counter;
-mod extreme_settings;
 #[path = "../../../runtime/service/examples/seats/hall.rs"]
 mod hall;
 mod hashring;

@@ -4,6 +4,7 @@
 
 mod actors;
 mod config;
+mod config_files;
 mod json;
 mod tagged;
 mod time;

@@ -1,0 +1,4 @@
+//! Extreme settings of each state machine.
+
+mod log;
+mod registers;

@@ -1,0 +1,4 @@
+//! Extreme settings of each state machine.
+
+mod on_leader;
+mod persistent;
