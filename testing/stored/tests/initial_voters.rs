@@ -1,33 +1,20 @@
 //! The record of the initial voters in imported Paxos logs without a snapshot. `2226cb42/write_paxos.rs` wrote them,
 //! and `040d5696/write_paxos.rs` has continued one.
 
-use std::{fs, time::Duration};
+use std::time::Duration;
 
 use bytes::Bytes;
-use quorate_machine::{Durable, Lab, NodeId};
+use quorate_machine::{Lab, NodeId};
 use quorate_paxos::{
     Voters,
-    log::{Command, Config, Event, Image, Index, Log, Record},
+    log::{Command, Config, Event, Index, Log},
 };
 
-use crate::running::path_of;
+use crate::primitives::from_checkpoints;
 
 const NODES: [NodeId; 3] = [NodeId(1), NodeId(2), NodeId(3)];
 /// The record ends at the log's base in the first, and at index 0 in the second.
 const FILES: [&str; 2] = ["2226cb42/paxos.records", "117ec2b6/paxos.records"];
-
-fn stored(file: &str) -> Lab<Log> {
-    let checkpoints: Vec<Vec<Record>> = postcard::from_bytes(&fs::read(path_of(file)).unwrap()).unwrap();
-    let mut lab = Lab::new();
-    for (id, records) in NODES.into_iter().zip(checkpoints) {
-        let mut image = Image::default();
-        for record in records {
-            Log::absorb(&mut image, record).unwrap();
-        }
-        lab.replace_disk(id, image);
-    }
-    lab
-}
 
 /// Starts these nodes with themselves as the voters, and proposes a line. Returns the lines that node 1 delivers.
 fn start_and_propose(lab: &mut Lab<Log>, nodes: &[NodeId], line: &'static str) -> Vec<Bytes> {
@@ -54,7 +41,7 @@ fn start_and_propose(lab: &mut Lab<Log>, nodes: &[NodeId], line: &'static str) -
 #[test]
 fn an_imported_log_keeps_its_entries() {
     for file in FILES {
-        let mut lab = stored(file);
+        let mut lab = from_checkpoints::<Log>(file);
         let mut expected = vec!["imported", "first"];
         for line in ["today", "after a restart"] {
             expected.push(line);
@@ -66,7 +53,7 @@ fn an_imported_log_keeps_its_entries() {
 #[test]
 fn a_voter_does_not_commit_alone_after_its_list_was_edited() {
     for file in FILES {
-        let lines = start_and_propose(&mut stored(file), &NODES[..1], "alone");
+        let lines = start_and_propose(&mut from_checkpoints::<Log>(file), &NODES[..1], "alone");
         assert!(!lines.contains(&"alone".into()), "{file}");
     }
 }
@@ -74,7 +61,7 @@ fn a_voter_does_not_commit_alone_after_its_list_was_edited() {
 /// The snapshots end at an entry of a stored voter, so only the incarnation shows the doubt.
 #[test]
 fn a_doubt_about_the_initial_voters_and_their_confirmation_are_kept() {
-    let mut lab = stored("040d5696/paxos.records");
+    let mut lab = from_checkpoints::<Log>("040d5696/paxos.records");
     let all = Voters::majority(NODES).unwrap();
     for id in NODES {
         lab.start(id, Config::new(id, Voters::majority([id]).unwrap())).unwrap();

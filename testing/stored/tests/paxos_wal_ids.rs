@@ -1,33 +1,19 @@
 //! Identities and voters with WAL ids, in the Paxos log and the registers. `19d07216/write_paxos.rs` wrote them.
 
-use std::{fmt::Debug, fs, time::Duration};
+use std::time::Duration;
 
-use quorate_machine::{Durable, Lab, NodeId};
+use quorate_machine::NodeId;
 use quorate_paxos::{
     Voters,
     identity::WalId,
     log::{Command, Config, Event, Log},
     registers::{self, Registers},
 };
-use serde::de::DeserializeOwned;
 
-use crate::running::path_of;
+use crate::primitives::from_checkpoints;
 
 const NODES: [NodeId; 3] = [NodeId(1), NodeId(2), NodeId(3)];
 const WAIT: Duration = Duration::from_secs(3);
-
-fn stored<M: Durable<Record: DeserializeOwned, Error: Debug>>(file: &str) -> Lab<M> {
-    let checkpoints: Vec<Vec<M::Record>> = postcard::from_bytes(&fs::read(path_of(file)).unwrap()).unwrap();
-    let mut lab = Lab::new();
-    for (id, records) in NODES.into_iter().zip(checkpoints) {
-        let mut image = M::Image::default();
-        for record in records {
-            M::absorb(&mut image, record).unwrap();
-        }
-        lab.replace_disk(id, image);
-    }
-    lab
-}
 
 /// The replaced node is needed for the quorum. Node 1 has the voters in its snapshot, and node 2 in its log.
 #[test]
@@ -35,7 +21,7 @@ fn a_log_continues_with_a_replaced_wal() {
     for (file, is_upgraded) in [("19d07216/paxos.records", false), ("19d07216/paxos-upgraded.records", true)]
     {
         for other in [NODES[0], NODES[1]] {
-            let mut lab = stored::<Log>(file);
+            let mut lab = from_checkpoints::<Log>(file);
             for id in [other, NODES[2]] {
                 lab.start(id, Config::new(id, Voters::majority(NODES).unwrap())).unwrap();
             }
@@ -58,7 +44,7 @@ fn a_log_continues_with_a_replaced_wal() {
 
 #[test]
 fn registers_keep_their_cluster() {
-    let mut lab = stored::<Registers>("19d07216/registers.records");
+    let mut lab = from_checkpoints::<Registers>("19d07216/registers.records");
     for id in [NODES[1], NODES[2]] {
         lab.start(id, registers::Config::new(id, Voters::majority(NODES).unwrap())).unwrap();
     }

@@ -2,7 +2,7 @@
 //! cooperative termination. The `write.rs` of each release wrote them.
 #![allow(clippy::wildcard_enum_match_arm, reason = "a test matches only the events that it needs")]
 
-use std::{sync::mpsc, time::Duration};
+use std::{fmt::Debug, fs, sync::mpsc, time::Duration};
 
 use bytes::Bytes;
 use quorate_journal::ReadOnlyFolder;
@@ -19,7 +19,7 @@ const SECOND: Duration = Duration::from_secs(1);
 /// A lab whose disks have the stored data of these nodes.
 pub(crate) fn stored<M>(name: &str, nodes: &[NodeId]) -> Lab<M>
 where
-    M: Durable<Record: Serialize + DeserializeOwned, Error: std::fmt::Debug>,
+    M: Durable<Record: Serialize + DeserializeOwned, Error: Debug>,
 {
     let mut lab = Lab::new();
     for node in nodes {
@@ -27,6 +27,20 @@ where
         let (image, dropped) = folder.read_image::<M, Postcard>().unwrap();
         assert_eq!(dropped, None);
         lab.replace_disk(*node, image);
+    }
+    lab
+}
+
+/// A lab whose disks have the checkpoints of the nodes 1 to 3 from this file.
+pub(crate) fn from_checkpoints<M: Durable<Record: DeserializeOwned, Error: Debug>>(file: &str) -> Lab<M> {
+    let checkpoints: Vec<Vec<M::Record>> = postcard::from_bytes(&fs::read(path_of(file)).unwrap()).unwrap();
+    let mut lab = Lab::new();
+    for (id, records) in NODES.into_iter().zip(checkpoints) {
+        let mut image = M::Image::default();
+        for record in records {
+            M::absorb(&mut image, record).unwrap();
+        }
+        lab.replace_disk(id, image);
     }
     lab
 }
@@ -75,7 +89,7 @@ fn assert_raft_base_is_kept(data: &str) {
         Image, Index, Record, Time,
         node::{Builder, RaftNode},
     };
-    let bytes = std::fs::read(path_of(data)).unwrap();
+    let bytes = fs::read(path_of(data)).unwrap();
     let mut image = Image::default();
     for record in postcard::from_bytes::<Vec<Record>>(&bytes).unwrap() {
         RaftNode::absorb(&mut image, record).unwrap();
@@ -241,18 +255,9 @@ fn a_decision_without_cooperative_termination_reaches_each_participant() {
 
 #[test]
 fn a_decision_of_a_wal_with_an_id_reaches_each_participant() {
-    use quorate_txn::commit::{Image, Record};
-    let bytes = std::fs::read(path_of("d9e210c1/commit.records")).unwrap();
-    let checkpoints: Vec<Vec<Record>> = postcard::from_bytes(&bytes).unwrap();
-
-    let mut lab = Lab::new();
-    for (id, records) in NODES.into_iter().zip(checkpoints) {
-        let mut image = Image::default();
-        for record in records {
-            Commit::absorb(&mut image, record).unwrap();
-        }
-        assert_eq!(image.own.map(|wal| wal.node), Some(id));
-        lab.replace_disk(id, image);
+    let lab = from_checkpoints::<Commit>("d9e210c1/commit.records");
+    for id in NODES {
+        assert_eq!(lab.disk(id).unwrap().own.map(|wal| wal.node), Some(id));
     }
     assert_decision_reaches_participants(lab);
 }

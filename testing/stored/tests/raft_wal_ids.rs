@@ -1,31 +1,17 @@
 //! Raft's WALs with identities and named memberships, and those that 0.1.13 has left in the middle of a rejoin.
 #![allow(clippy::wildcard_enum_match_arm, reason = "a test matches only the events that it needs")]
 
-use std::{fs, time::Duration};
+use std::time::Duration;
 
 use quorate_raft::{
     Stage, WalId,
-    node::{Builder, Change, Command, Durable, Event, Image, Lab, NodeId, RaftNode, Record, Waiting},
+    node::{Builder, Change, Command, Event, Lab, NodeId, RaftNode, Waiting},
 };
 
-use crate::{primitives::stored, running::path_of};
+use crate::primitives::{from_checkpoints, stored};
 
 const NODES: [NodeId; 5] = [NodeId(1), NodeId(2), NodeId(3), NodeId(4), NodeId(5)];
 const WAIT: Duration = Duration::from_secs(5);
-
-/// A lab with the checkpoints of the nodes 1 to 3, which `a4c8645b/write_raft.rs` wrote.
-fn from_checkpoints(file: &str) -> Lab<RaftNode> {
-    let bytes = fs::read(path_of(&format!("a4c8645b/{file}"))).unwrap();
-    let mut lab = Lab::with_seed(1);
-    for (id, records) in NODES.into_iter().zip(postcard::from_bytes::<Vec<Vec<Record>>>(&bytes).unwrap()) {
-        let mut image = Image::default();
-        for record in records {
-            RaftNode::absorb(&mut image, record).unwrap();
-        }
-        lab.replace_disk(id, image);
-    }
-    lab
-}
 
 fn start(lab: &mut Lab<RaftNode>, ids: &[NodeId], initial: &[NodeId]) {
     for &id in ids {
@@ -53,7 +39,7 @@ fn state_after(lab: &mut Lab<RaftNode>, id: NodeId, line: &'static str) -> Strin
 /// The pledge binds the others to the same cluster id, so its hash must never change.
 #[test]
 fn an_interrupted_first_start_completes() {
-    let mut lab = from_checkpoints("raft-first-start.records");
+    let mut lab = from_checkpoints::<RaftNode>("a4c8645b/raft-first-start.records");
     let identities = [0, 1, 2].map(|nth| lab.disk(NODES[nth]).unwrap().identity.clone().unwrap());
     assert_eq!(identities.each_ref().map(|it| it.stage), [Stage::Pledged, Stage::Requested, Stage::Empty]);
 
@@ -65,7 +51,7 @@ fn an_interrupted_first_start_completes() {
 /// The quorum needs the replaced node 3. Node 1 has the membership in its snapshot, and node 2 in its log.
 #[test]
 fn a_cluster_continues_with_a_replaced_wal_and_names_its_learner() {
-    for (file, is_upgraded) in [("raft.records", false), ("raft-upgraded.records", true)] {
+    for (file, is_upgraded) in [("a4c8645b/raft.records", false), ("a4c8645b/raft-upgraded.records", true)] {
         for other in [NODES[0], NODES[1]] {
             let mut lab = from_checkpoints(file);
             start(&mut lab, &[other, NODES[2]], &NODES[..3]);
