@@ -161,8 +161,8 @@ impl Builder {
         Some(self)
     }
 
-    /// In place of [`within`](Self::within), if 0.1.13 has created the parent: every member of this group has the WAL id
-    /// zero, even one that is added later, so peers of 0.1.13 can follow its membership changes. The caller must never
+    /// In place of [`within`](Self::within), if the parent has the id zero: every member of this group has the WAL id
+    /// zero, even one that is added later, as the stored memberships of such a group have. The caller must never
     /// start a member twice from an empty image. For `quorate-shards`; not part of the public API.
     #[doc(hidden)]
     #[must_use]

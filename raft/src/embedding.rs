@@ -2,7 +2,7 @@
 //! They are not part of the public API.
 //!
 //! Two more are beside their rules, because this crate needs them too: `missing_upto` in `replication/follower.rs`,
-//! and `knows_own_removal` in `membership/removal.rs`. `leave_members_unrecorded` is in `wire.rs`.
+//! and `knows_own_removal` in `membership/removal.rs`.
 
 mod replay;
 

@@ -1,7 +1,7 @@
 //! What stored data needs.
 //!
 //! **A WAL without an identity** has the id zero, unless it is empty. It gets a record of that identity only together
-//! with its first membership that names another WAL. That keeps 0.1.13, which would misread the membership, from opening it.
+//! with its first membership that names another WAL. So if a WAL has such a membership but no identity, that record was dropped.
 //!
 //! **Releases up to 0.1.13 let a node rejoin** after it had lost its WAL. It requested a *barrier*, an entry that the others
 //! committed without it, and had to vote as if its log ended there. The state of that is in the two highest bits of the
@@ -75,7 +75,7 @@ impl RaftNode {
         if self.awaits_barrier() { self.log.last().max(self.barrier) } else { self.log.last() }
     }
 
-    /// The record of a membership follows.
+    /// Records the identity zero before the record of a membership that names other WALs. [`lacks_identity`] relies on that.
     #[cold]
     pub(crate) fn announce_wal_ids(&mut self, out: &mut Out) {
         if self.membership.newest_first().any(Members::has_wal_ids) {

@@ -112,10 +112,9 @@ fn the_bounds_hold_at_the_extremes() {
 #[test]
 fn garbage_is_an_error_or_a_value_and_never_a_panic() {
     fn holds(garbage: Vec<u8>) {
-        // If garbage decodes, the result can be encoded and decoded again. A named kind may have a reserved value in a
-        // field, which its first encoding changes.
+        // If garbage decodes, the result can be encoded and decoded again.
         if let Ok(message) = postcard::from_bytes::<Message>(&garbage) {
-            assert_returns(&postcard::from_bytes::<Message>(&encode(&message)).expect("a valid encoding"));
+            assert_returns(&message);
         }
         if let Ok(record) = postcard::from_bytes::<Record>(&garbage) {
             assert_returns(&record);
@@ -133,36 +132,38 @@ fn corrupt_bytes_never_decode_to_the_original() {
         let mut changed = whole.clone();
         changed[at] ^= change | 1;
         assert!(postcard::from_bytes::<Message>(&whole[..at]).is_err());
-
-        // These are encoded with a field that means nothing.
-        if !matches!(message.body, Body::TimeoutNow | Body::QuerySupport | Body::ReportSupport { .. }) {
-            assert_ne!(postcard::from_bytes::<Message>(&changed).as_ref(), Ok(&message));
-        }
+        assert_ne!(postcard::from_bytes::<Message>(&changed).as_ref(), Ok(&message));
     }
     check(holds as fn(SomeMessage, usize, u8));
 }
 
-/// The next release may write each kind under its own name, as a `Body` outside a message is written.
+/// 0.2.0 omits the envelope zero.
 #[test]
-fn every_kind_is_also_read_in_its_named_form() {
+fn every_kind_is_also_read_without_an_envelope() {
     for (name, message) in samples::messages().filter(|(_, message)| message.envelope == Envelope::ZERO) {
         let named = encode(&(message.term, &message.body));
         assert_eq!(postcard::from_bytes(&named), Ok(message), "{name}");
     }
 }
 
-/// A peer of 0.1.13 can decode no later kind than the nudge. It must not decode what has a WAL id.
+/// 0.2.0 writes these bytes between two WALs with the id zero.
 #[test]
-fn a_kind_after_the_nudge_is_written_exactly_for_wal_ids() {
-    let nudge = encode(&Body::Nudge)[0];
-    for (name, message) in samples::messages() {
-        let has_wal_id = message.envelope != Envelope::ZERO || matches!(message.body, Body::Hello(_));
-        let kind = encode(&message)[encode(&message.term).len()];
-        assert_eq!(kind > nudge, has_wal_id, "{name}");
+fn reserved_values_are_read_as_their_kinds() {
+    let written: [(&str, &[u8]); 6] = [
+        ("stepped down", b"\x09\x07\x00"),
+        ("timeout now", b"\x09\x0b\xff\xff\xff\xff\xff\xff\xff\xff\xff\x01\x00\x00"),
+        ("not appended", b"\x09\x0b\xff\xff\xff\xff\xff\xff\xff\xff\xff\x01\x82\x80\x80\x80\x80\x80\x80\x80\x80\x01\x01\x01"),
+        ("removed", b"\x09\x0d\xff\xff\xff\xff\xff\xff\xff\xff\xff\x01\x02\x07"),
+        ("missing range", b"\x09\x0d\x07\xfe\xff\xff\xff\xff\xff\xff\xff\xff\x01\xac\x02"),
+        ("rejected with ranges", b"\x09\x06\x07\x03\xac\x02\x85\x80\x80\x80\x80\x80\x80\x80\x80\x01"),
+    ];
+    for (name, bytes) in written {
+        let (_, message) = samples::messages().find(|(sample, _)| *sample == name).expect("a sample");
+        assert_eq!(postcard::from_bytes(bytes), Ok(message), "{name}");
     }
 }
 
-/// Each kind of message returns without an envelope, and with each of its ids. No prefix of its bytes decodes.
+/// Each kind of message returns with the envelope zero, and with each of its ids. No prefix of its bytes decodes.
 #[track_caller]
 fn assert_envelopes_return(encode: fn(&Message) -> Vec<u8>, decode: fn(&[u8]) -> Option<Message>) {
     let envelopes = [

@@ -26,7 +26,7 @@ pub(crate) fn listing(id: NodeId, initial: &[NodeId]) -> Builder {
     Builder::new(id, initial.iter().map(|id| (*id, "listed"))).unwrap()
 }
 
-/// Three members that 0.1.13 has created, of which `A` leads.
+/// Three members with the id zero, of which `A` leads.
 pub(crate) fn upgraded_cluster(edit: fn(Builder) -> Builder) -> Lab<RaftNode> {
     let mut lab = Lab::new();
     for id in [A, B, C] {

@@ -230,19 +230,10 @@ pub(crate) fn a_node_that_was_added_again_gets_no_removal_notice() {
     }
 }
 
-/// Whether the message is encoded in the form that 0.1.13 cannot decode.
-fn is_addressed(message: &Message) -> bool {
-    let bytes = postcard::to_vec(message).unwrap();
-    assert_eq!(postcard::from_bytes(&bytes).as_ref(), Ok(message));
-    bytes[postcard::to_vec(&message.term).unwrap().len()] == 127
-}
-
 #[test]
 pub(crate) fn an_upgraded_cluster_sends_and_stores_nothing_new() {
     let mut lab = upgraded_cluster(|builder| builder);
-    lab.lose(|_, _, message| {
-        message.envelope != Envelope::ZERO || matches!(message.body, Body::Hello(_)) || is_addressed(message)
-    });
+    lab.lose(|_, _, message| message.envelope != Envelope::ZERO || matches!(message.body, Body::Hello(_)));
     for id in [A, B, C] {
         lab.start(id, builder(id)).unwrap();
         assert!(writes(&mut lab, id, "x"));
@@ -255,29 +246,16 @@ pub(crate) fn an_upgraded_cluster_sends_and_stores_nothing_new() {
     assert!([A, B, C].iter().all(|id| lab.disk(*id).unwrap().identity.is_none()));
 }
 
-/// `B` stands for a node of 0.1.13, which would misread that membership.
 #[test]
-pub(crate) fn a_membership_that_names_wals_is_never_sent_in_the_earlier_encoding() {
-    for compacts in [false, true] {
-        let mut lab = upgraded_cluster(without_trailing_log);
-        lab.crash(B);
-        lab.run(SECOND);
-        lab.lose(|_, to, message| is_addressed(message) && to == B);
-        lab.start(D, builder(D)).unwrap();
-        lab.submit(A, add_learner(D));
-        assert!(writes(&mut lab, D, "x"));
-        if compacts {
-            compact(&mut lab, A);
-        }
-
-        lab.start(B, builder(B)).unwrap();
-        lab.run(2 * SECOND);
-        assert!(node(&lab, B).members().learners().is_empty(), "compacts: {compacts}");
-
-        lab.lose(|_, _, _| false);
-        lab.run(5 * SECOND);
-        assert_eq!(node(&lab, B).members(), node(&lab, A).members(), "compacts: {compacts}");
-    }
+pub(crate) fn the_encoding_keeps_the_envelope_of_a_new_wal_among_those_with_the_id_zero() {
+    let mut lab = upgraded_cluster(|builder| builder);
+    lab.lose(|_, _, message| {
+        postcard::from_bytes(&postcard::to_vec(message).unwrap()).as_ref() != Ok(message)
+    });
+    lab.start(D, builder(D)).unwrap();
+    lab.submit(A, add_learner(D));
+    assert!(writes(&mut lab, D, "x"));
+    assert_eq!(lab.lost(), []);
 }
 
 #[test]

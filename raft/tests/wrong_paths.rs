@@ -214,7 +214,7 @@ pub(crate) fn a_request_that_a_live_cluster_has_refuted_creates_nothing_later() 
     assert_eq!(node(&lab, C).waiting(), Some(Waiting::NewCluster));
 }
 
-/// Peers of 0.1.13 respond to no `Hello`, so only their heartbeats refute the request.
+/// No `Hello` arrives, so only the heartbeats refute the request.
 #[test]
 fn a_heartbeat_withdraws_a_request_on_disk() {
     let mut lab = upgraded_cluster(|builder| builder);

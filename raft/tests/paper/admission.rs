@@ -84,7 +84,7 @@ fn sent_hellos(lab: &mut Lab) -> Vec<Hello> {
     bodies.filter_map(|body| if let Body::Hello(hello) = body { Some(hello) } else { None }).collect()
 }
 
-/// Any other first record would make it a WAL of 0.1.13, which counts as a member.
+/// Any other first record would make it a WAL with the id zero, which counts as a member.
 #[test]
 pub(crate) fn an_empty_wal_begins_with_its_identity() {
     let mut lab = Lab::new(3);
@@ -275,7 +275,7 @@ pub(crate) fn a_node_that_knows_of_a_cluster_rejects_a_new_one() {
     let mut waiter = Waiter::new();
     waiter.hear(2, Stage::Admitted, OTHER_CLUSTER);
 
-    for mut lab in [waiter.lab, Lab::new(3), Lab::new(3).of_last_release()] {
+    for mut lab in [waiter.lab, Lab::new(3), Lab::new(3).with_id_zero()] {
         let request = lab.submit(id(1), Command::NewCluster);
         assert_eq!(lab.refusal(request), Some(Refusal::ClusterExists));
     }

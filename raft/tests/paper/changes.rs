@@ -176,7 +176,7 @@ pub(crate) fn a_late_response_deposes_no_node() {
 /// An operator restarts n3 with itself as the only member, while the others can't be reached.
 #[test]
 pub(crate) fn a_member_that_is_restarted_with_another_list_does_not_lead_alone() {
-    for mut lab in [Lab::changing(3, 3), Lab::changing(3, 3).of_last_release()] {
+    for mut lab in [Lab::changing(3, 3), Lab::changing(3, 3).with_id_zero()] {
         lab.elect(id(1));
         lab.run_heartbeats(id(1), 2);
 
@@ -401,7 +401,7 @@ fn joint_initial_voters_become_the_new_side() {
     let [old, new] = [[3, 4, 5], [1, 2, 3]].map(|side| side.map(id));
     let voters = Voters::joint(new, old).expect("distinct ids");
     let incoming: Vec<_> = voters.incoming().map(|voter| voter.0).collect();
-    let mut lab = Lab::changing_with(5, 5, |config| config.voters = voters.clone()).of_last_release();
+    let mut lab = Lab::changing_with(5, 5, |config| config.voters = voters.clone()).with_id_zero();
     lab.elect(id(3));
     lab.run_heartbeats(id(3), 3);
     let write = lab.propose_and_run(id(3), "a");
@@ -480,28 +480,4 @@ fn proposals_cannot_pose_as_members() {
     let quorate_raft::Payload::Data(bytes) = entry.payload else { panic!("members are data") };
     let tag = lab.submit(id(1), Command::Propose(bytes));
     assert_eq!(lab.refusal(tag), Some(Refusal::Reserved));
-}
-
-/// A leader of 0.1.13 changes no membership without a report, and a follower forwards no change without a query.
-#[test]
-pub(crate) fn the_handshake_of_the_last_release_is_answered() {
-    let mut lab = led(3, 3);
-    let mut responses = |from, to, body| {
-        lab.deliver(lab.packet(id(from), id(to), lab.status(id(1)).term, body));
-        lab.wire.drain(..).map(|packet| packet.message.body).collect::<Vec<_>>()
-    };
-
-    assert_eq!(responses(1, 2, Body::QuerySupport), [Body::ReportSupport { queries_back: false }]);
-    assert_eq!(responses(2, 1, Body::ReportSupport { queries_back: true }), [Body::QuerySupport]);
-    assert_eq!(responses(2, 1, Body::ReportSupport { queries_back: false }), []);
-    assert_eq!(responses(2, 3, Body::ReportSupport { queries_back: true }), []);
-}
-
-#[test]
-pub(crate) fn unrecorded_members_stay_out_of_the_log() {
-    let mut lab = Lab::changing(3, 3);
-    lab.raft_mut(id(1)).leave_members_unrecorded();
-    lab.elect(id(1));
-    lab.run_heartbeats(id(1), 2);
-    assert_eq!(lab.log(id(2)), [1]);
 }

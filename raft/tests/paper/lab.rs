@@ -110,8 +110,8 @@ impl Lab {
         Self::build(&vec![&[][..]; nodes], adjust)
     }
 
-    /// Gives the initial members WALs as 0.1.13 has begun them.
-    pub fn of_last_release(mut self) -> Self {
+    /// Gives the initial members WALs with the id zero.
+    pub fn with_id_zero(mut self) -> Self {
         self.cluster = ClusterId::ZERO;
         for id in self.ids() {
             if self.node(id).config.voters.contains(id) {

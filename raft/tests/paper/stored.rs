@@ -11,7 +11,7 @@ const HAS_BARRIER: u64 = 0b10 << 62;
 
 /// n1 leads term 1, and all nodes have the entries "a" and "b" at the indices 2 and 3.
 fn cluster() -> Lab {
-    let mut lab = Lab::new(3).of_last_release();
+    let mut lab = Lab::new(3).with_id_zero();
     lab.elect(id(1));
     lab.propose(id(1), "a");
     lab.propose(id(1), "b");
@@ -133,7 +133,7 @@ pub(crate) fn a_barrier_with_a_high_index_survives_restarts_and_checkpoints() {
 
 #[test]
 pub(crate) fn a_node_that_has_only_requested_its_barrier_waits_like_an_empty_wal() {
-    let mut lab = Lab::changing(3, 3).of_last_release();
+    let mut lab = Lab::changing(3, 3).with_id_zero();
     lab.elect(id(1));
     lab.propose_and_run(id(1), "a");
     lab.restart_from(id(3), Image { incarnation: REQUESTS_BARRIER | 7, ..Image::default() });
@@ -160,11 +160,11 @@ pub(crate) fn a_node_with_a_log_stays_a_member_despite_a_request_for_a_barrier()
     assert_eq!((identity.own.wal, identity.stage), (WalId::ZERO, Stage::Admitted));
 }
 
-/// 0.1.13 cannot read that record, so it never opens a WAL whose membership it would misread.
+/// Without that record, a restart would conclude that the identity has been dropped.
 #[test]
 pub(crate) fn an_identity_is_recorded_just_before_the_first_membership_that_names_a_wal() {
     for by_snapshot in [false, true] {
-        let mut lab = Lab::changing_with(4, 3, |config| config.log_keep_entries = 0).of_last_release();
+        let mut lab = Lab::changing_with(4, 3, |config| config.log_keep_entries = 0).with_id_zero();
         lab.elect(id(1));
         lab.run_heartbeats(id(1), 2);
         assert_eq!([1, 2, 3].map(|node| lab.disk(id(node)).identity.is_some()), [false; 3]);

@@ -508,9 +508,9 @@ fn a_node_that_is_not_a_voter_does_not_start() {
     assert_eq!(error, RecoverError::Raft(ConfigError::NotAVoter { id }.into()));
 }
 
-/// A node of 0.1.13 that is elected with an uncommitted membership entry would never commit it.
+/// The leader records the initial membership, which then is a chunk of each snapshot.
 #[test]
-fn the_log_has_no_membership() {
+fn a_membership_in_the_log_or_a_snapshot_is_no_record() {
     let mut lab = founded(Lab::new(), &[ONLY]);
     start(&mut lab, |config| config.records_max = 4);
     lab.run(SECOND);
@@ -519,13 +519,14 @@ fn the_log_has_no_membership() {
         lab.run(SECOND);
     }
     assert!(lab.disk(ONLY).unwrap().snapshot.is_some());
-    assert_eq!(lab.node(ONLY).unwrap().raft().members().at(), Index::ZERO);
+    let recorded_at = lab.node(ONLY).unwrap().raft().members().at();
+    assert!(recorded_at > Index::ZERO);
 
     for sum in [6, 16] {
         start(&mut lab, |config| config.records_max = 4);
         lab.run(SECOND);
         assert_eq!(lab.node(ONLY).map(|node| *node.image()), Some(sum));
-        assert_eq!(lab.node(ONLY).unwrap().raft().members().at(), Index::ZERO);
+        assert_eq!(lab.node(ONLY).unwrap().raft().members().at(), recorded_at);
 
         for _ in 0..10 {
             lab.submit(ONLY, Command::Machine(1));

@@ -46,7 +46,7 @@ struct Scene {
     /// Whether every process gets `NewCluster` at every start. Node 1 then keeps its one WAL, and each list has it, so
     /// that no second cluster is legal. Otherwise only the first WAL of node 1 gets it.
     all_request: bool,
-    /// Whether the last release has created the cluster.
+    /// Whether the cluster has the id zero.
     is_upgraded: bool,
     /// The ids whose second directory is the one that runs in the end, as bits.
     ends_on_second: u64,
@@ -175,7 +175,7 @@ impl Subject for Cluster {
     type Machine = Log;
     type App = Operator;
 
-    /// A WAL of the last release must keep its list. Any other one gets a wrong list at a fifth of its starts.
+    /// A WAL with the id zero must keep its list. Any other one gets a wrong list at a fifth of its starts.
     fn config(&self, node: NodeId, plan: &Plan, app: &Operator) -> Setup {
         let scene = app.scene;
         let id = scene.id_of(node);
@@ -340,7 +340,7 @@ impl Subject for Cluster {
             && own.wal != WalId::ZERO
             && scene.begins_upgraded(own.node)
         {
-            marks.hit("a cluster of the last release replaces a WAL");
+            marks.hit("a cluster with the id zero replaces a WAL");
         }
         if step.kind == StepKind::Started && log.identity().stage == Stage::Pledged {
             marks.hit("a node restarts between its pledge and its admission");
@@ -356,7 +356,7 @@ const MARKS: &[&str] = &[
     "a majority is lost",
     "a node that has joined loses its WAL",
     "a second process runs beside a leader",
-    "a cluster of the last release replaces a WAL",
+    "a cluster with the id zero replaces a WAL",
     "a node restarts between its pledge and its admission",
     "a replaced WAL returns",
     "a leader is elected between a removal and its addition",

@@ -185,16 +185,14 @@ fn body(g: &mut Gen, scene: Scene) -> Body {
 
 fn rare_body(g: &mut Gen, scene: Scene, round: u64) -> Body {
     let (incarnation, sequence) = request_id(g);
-    match below(g, 9) {
+    match below(g, 7) {
         0 => Body::SteppedDown,
         1 => Body::TimeoutNow,
         2 => Body::NotAppended { incarnation, batches: Batches::One(sequence) },
         3 => Body::NotAppended { incarnation, batches: Batches::After(sequence) },
         4 => Body::Removed { at: scene.index(g) },
         5 => Body::MissingRange { after: Index(counter(g, scene.committed)), upto: scene.index(g) },
-        6 => Body::RejectedWithRanges { prev: scene.index(g), hint: scene.id(g), round },
-        7 => Body::QuerySupport,
-        _ => Body::ReportSupport { queries_back: bool::arbitrary(g) },
+        _ => Body::RejectedWithRanges { prev: scene.index(g), hint: scene.id(g), round },
     }
 }
 

@@ -50,8 +50,6 @@ pub fn messages() -> impl Iterator<Item = (&'static str, Message)> {
         ("missing range", Body::MissingRange { after: INDEX, upto: LAST.index }),
         ("rejected with ranges", Body::RejectedWithRanges { prev: INDEX, hint: LAST, round: 5 }),
         ("hello", Body::Hello(HELLO)),
-        ("query support", Body::QuerySupport),
-        ("report support", Body::ReportSupport { queries_back: true }),
     ];
     let plain = bodies
         .into_iter()

@@ -68,10 +68,6 @@ impl Spec {
             }
             // It only causes a retransmission.
             Body::MissingRange { .. } => Ok(()),
-
-            Body::QuerySupport | Body::ReportSupport { .. } => {
-                Err("only a node of 0.1.13 begins a handshake")
-            }
         }
     }
 }
