@@ -1,13 +1,11 @@
 //! The events that any step can make due: the outcome of a leadership transfer, a request for a snapshot, and this
 //! node's removal. No rule needs to think of them, because each step ends with [`RaftNode::follow_up`].
 
-use alloc::vec::Vec;
 use core::hash::{Hash, Hasher};
 
-use quorate_machine::{Effect, NodeId, Tag, Time};
+use quorate_machine::{NodeId, Tag, Time};
 
 use crate::{
-    command::{Change, Command},
     event::Event,
     id::Index,
     state::{Out, RaftNode},
@@ -16,8 +14,6 @@ use crate::{
 /// What the application waits for, and what it has been asked or told already.
 #[derive(Clone, Debug)]
 pub(crate) struct FollowUp {
-    /// The membership changes without an outcome, kept to return them if they are rejected.
-    changes: Vec<(Tag, Vec<Change>)>,
     transfer: Option<Transfer>,
     request: Option<SnapshotRequest>,
     removal: Removal,
@@ -25,12 +21,11 @@ pub(crate) struct FollowUp {
     leader_seen_at: Time,
     /// When the transfer or the request expires, whichever is first.
     deadline: Time,
-    /// A step needs a follow-up once this many bytes of log are delivered. Zero while a change, a transfer or
-    /// a request is open.
+    /// A step needs a follow-up once this many bytes of log are delivered. Zero while a transfer or a request is open.
     due_bytes: usize,
 }
 
-/// A [`Command::TransferLeadership`] without an outcome.
+/// A [`Command::TransferLeadership`](crate::Command::TransferLeadership) without an outcome.
 #[derive(Clone, Copy, Debug)]
 struct Transfer {
     tag: Tag,
@@ -61,7 +56,6 @@ enum Removal {
 impl FollowUp {
     pub(crate) const fn new(now: Time) -> Self {
         Self {
-            changes: Vec::new(),
             transfer: None,
             request: None,
             removal: Removal::NotExpected,
@@ -73,11 +67,6 @@ impl FollowUp {
 
     pub(crate) const fn deadline(&self) -> Time {
         self.deadline
-    }
-
-    pub(crate) fn expect_change(&mut self, tag: Tag, changes: Vec<Change>) {
-        self.changes.push((tag, changes));
-        self.due_bytes = 0;
     }
 
     pub(crate) const fn expect_transfer(&mut self, tag: Tag, to: Option<NodeId>, until: Time) {
@@ -94,43 +83,14 @@ impl FollowUp {
         (self.removal == Removal::Reported).hash(&mut hasher);
     }
 
-    fn is_waiting(&self) -> bool {
-        self.transfer.is_some() || self.request.is_some() || !self.changes.is_empty()
+    const fn is_waiting(&self) -> bool {
+        self.transfer.is_some() || self.request.is_some()
     }
 
     fn earliest_expiry(&self) -> Time {
         let transfer = self.transfer.map_or(Time::MAX, |transfer| transfer.until);
         let request = self.request.map_or(Time::MAX, |request| request.repeat_at);
         transfer.min(request)
-    }
-
-    /// Forgets the changes that have ended in this step. The rules return a rejected one as a proposal, so this
-    /// puts the original command back.
-    fn complete_changes(&mut self, out: &mut Out) {
-        if self.changes.is_empty() {
-            return;
-        }
-
-        for effect in out.drain().collect::<Vec<_>>() {
-            match effect {
-                Effect::Send { to, message } => out.send(to, message),
-                Effect::Persist { ticket, record } => out.place_record(ticket, record),
-                Effect::Emit(mut event) => {
-                    self.complete_change(&mut event);
-                    out.emit(event);
-                }
-            }
-        }
-    }
-
-    fn complete_change(&mut self, event: &mut Event) {
-        let Some(position) = self.changes.iter().position(|(tag, _)| event.tag() == Some(*tag)) else {
-            return;
-        };
-        let (_, changes) = self.changes.remove(position);
-        if let Event::Rejected { error, .. } = event {
-            error.command = Command::ChangeMembership(changes);
-        }
     }
 }
 
@@ -145,7 +105,6 @@ impl RaftNode {
 
     #[cold]
     fn emit_due_events(&mut self, out: &mut Out) {
-        self.follow_up.complete_changes(out);
         self.complete_transfer(out);
         self.request_snapshot(out);
         self.report_own_removal(out);
@@ -213,7 +172,7 @@ impl RaftNode {
         }
     }
 
-    /// No timer is late, and no change, transfer or request for a snapshot waits without a reason.
+    /// No timer is late, and no transfer or request for a snapshot waits without a reason.
     #[cfg(debug_assertions)]
     pub(crate) fn check_follow_up(&self) {
         /// With less log, the threshold of a compaction does not depend on the snapshot, which `due_bytes` may predate.
@@ -222,7 +181,6 @@ impl RaftNode {
         let follow_up = &self.follow_up;
         assert_eq!(follow_up.deadline, follow_up.earliest_expiry(), "the timer is outdated");
         assert!(!follow_up.is_waiting() || follow_up.due_bytes == 0, "the next step would get no follow-up");
-        assert!(follow_up.changes.len() <= self.proposals.len(), "a change is kept after its outcome");
         assert!(self.transfer_outcome().is_none(), "a complete transfer waits");
         if follow_up.request.is_none() && self.log.bytes() < SHORT_LOG_BYTES {
             assert!(!self.should_compact() || !self.is_idle(), "no snapshot is requested");
