@@ -5,16 +5,16 @@
 //! |---|---|
 //! | `members.rs` | a membership, and its encoding in the log |
 //! | `log.rs` | the memberships in the log, and the one in effect |
-//! | `admission.rs` | how a WAL gets into a cluster, and how a leader names it |
+//! | `wals.rs` | how a WAL gets into a cluster, and how a leader names it |
 //! | `edit.rs` | how a list of edits gives the next membership |
 //! | `change.rs` | how a leader takes a change through joint consensus |
 //! | `readiness.rs` | when the new voters have caught up far enough |
 //! | `removal.rs` | how a node learns that it has been removed |
 
-mod admission;
 mod change;
 mod edit;
 pub(crate) mod log;
 pub(crate) mod members;
 pub(crate) mod readiness;
 mod removal;
+mod wals;
