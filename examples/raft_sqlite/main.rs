@@ -31,7 +31,7 @@ use std::collections::BTreeMap;
 use std::net::{SocketAddr, TcpListener};
 use std::{env, path::PathBuf, process::ExitCode, str::FromStr, sync::mpsc, time::Duration};
 
-use quorate_raft::node::{Builder, Command, Image, NodeId, Seed, Time};
+use quorate_raft::{Builder, Command, Image, NodeId, Seed, Time};
 
 use self::database::Database;
 use self::driver::{Driver, LockedPath};

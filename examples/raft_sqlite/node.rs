@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, io, net::SocketAddr};
 
-use quorate_raft::node::{Change, Command, Event, Message, NodeId, Tag};
+use quorate_raft::{Change, Command, Event, Message, NodeId, Tag};
 
 use super::database::{self, Database};
 use super::driver::{Driver, Output, Permit};

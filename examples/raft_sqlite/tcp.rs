@@ -7,7 +7,7 @@ use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError, SyncSender};
 use std::{thread, time::Duration};
 
-use quorate_raft::node::{Message, NodeId};
+use quorate_raft::{Message, NodeId};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
 use super::driver::{Input, Transport};

@@ -17,7 +17,7 @@ use crate::{
 /// ```
 /// use std::time::Duration;
 ///
-/// use quorate_raft::node::{Builder, Image, NodeId, Seed, Time};
+/// use quorate_raft::{Builder, Image, NodeId, Seed, Time};
 ///
 /// let members = [(NodeId(1), "a:7000"), (NodeId(2), "b:7000"), (NodeId(3), "c:7000")];
 /// let node = Builder::new(NodeId(2), members)?
@@ -45,7 +45,7 @@ impl Builder {
     /// [adds](crate::Command::ChangeMembership) it. Once the WAL has the membership, that overrides the list.
     ///
     /// ```
-    /// use quorate_raft::node::{Builder, NodeId};
+    /// use quorate_raft::{Builder, NodeId};
     ///
     /// let initial = [(NodeId(1), "a:7000"), (NodeId(2), "b:7000"), (NodeId(3), "c:7000")];
     /// let initial_member = Builder::new(NodeId(2), initial)?;
@@ -88,7 +88,7 @@ impl Builder {
     ///
     /// ```
     /// # use std::time::Duration;
-    /// # use quorate_raft::node::{Builder, NodeId};
+    /// # use quorate_raft::{Builder, NodeId};
     /// # let builder = Builder::new(NodeId(1), [(NodeId(1), "a:7000")])?;
     /// // For round trips of up to 150 ms.
     /// let builder = builder.election_timeout(Duration::from_millis(1_500));
@@ -109,7 +109,7 @@ impl Builder {
     /// plus 18 and the address for each member. Snapshots are split to fit.
     ///
     /// ```
-    /// # use quorate_raft::node::{Builder, NodeId};
+    /// # use quorate_raft::{Builder, NodeId};
     /// # let builder = Builder::new(NodeId(1), [(NodeId(1), "a:7000")])?;
     /// // Each message fits into one Ethernet frame.
     /// let builder = builder.max_message_bytes(1_400);
@@ -175,7 +175,7 @@ impl Builder {
     /// Edits any other setting. Later calls override earlier ones.
     ///
     /// ```
-    /// # use quorate_raft::node::{Builder, Image, NodeId, Seed, Time};
+    /// # use quorate_raft::{Builder, Image, NodeId, Seed, Time};
     /// # let builder = Builder::new(NodeId(1), [(NodeId(1), "a:7000")])?;
     /// // The application has stored its state itself, and the log may take a gigabyte.
     /// # let last_applied = quorate_raft::Index::ZERO;
@@ -199,7 +199,7 @@ impl Builder {
     /// The `seed` gives an empty WAL its id, and randomizes election timeouts. The node does nothing until it is polled.
     ///
     /// ```
-    /// use quorate_raft::node::{Builder, Durable, Image, NodeId, RaftNode, Record, Seed, Stepper, Term, Time};
+    /// use quorate_raft::{Builder, Durable, Image, NodeId, RaftNode, Record, Seed, Stepper, Term, Time};
     /// # let builder = Builder::new(NodeId(1), [(NodeId(1), "a:7000"), (NodeId(2), "b:7000")])?;
     /// # let wal = [Record::Vote { term: Term(3), vote: None }];
     ///

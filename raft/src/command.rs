@@ -12,7 +12,7 @@ use crate::{Event, Refusal};
 ///
 /// ```
 /// # use std::time::Duration;
-/// use quorate_raft::node::{Builder, Command, Event, Lab, NodeId, RaftNode};
+/// use quorate_raft::{Builder, Command, Event, Lab, NodeId, RaftNode};
 /// # let members = [1, 2, 3].map(|id| (NodeId(id), ""));
 /// # let mut lab: Lab<RaftNode> = Lab::new();
 /// # for (id, _) in members { lab.start(id, Builder::new(id, members)?)?; }
@@ -100,7 +100,7 @@ pub enum Command {
 /// One edit of the membership, for [`Command::ChangeMembership`].
 ///
 /// ```
-/// use quorate_raft::node::{Change, Command, NodeId};
+/// use quorate_raft::{Change, Command, NodeId};
 ///
 /// // Node 4 catches up while node 2 still votes, and then replaces it.
 /// let replace = Command::ChangeMembership(vec![

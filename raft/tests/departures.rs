@@ -1,10 +1,7 @@
 //! Nodes that are removed, and leaders that step down.
 #![allow(clippy::panic, clippy::unwrap_used, reason = "a test fails by panicking")]
 
-use quorate_raft::{
-    Body, Index, Lab, NodeId, Refusal, Role,
-    node::{Builder, Change, Command, Event, RaftNode},
-};
+use quorate_raft::{Body, Builder, Change, Command, Event, Index, Lab, NodeId, RaftNode, Refusal, Role};
 
 use crate::node::{A, B, C, D, MILLI, SECOND, add, builder, cluster, node, outcome, rejection};
 

@@ -4,9 +4,8 @@
 use std::sync::mpsc;
 
 use quorate_raft::{
-    Body, ConfigError, Durable as _, Image, Lab, NodeId, RecordError, RecoverError, Refusal, Seed, Time,
-    Voters,
-    node::{Builder, Change, Command, Config, Event, RaftNode, Record},
+    Body, Builder, Change, Command, Config, ConfigError, Durable as _, Event, Image, Lab, NodeId, RaftNode,
+    Record, RecordError, RecoverError, Refusal, Seed, Time, Voters,
 };
 
 use crate::node::{

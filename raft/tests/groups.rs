@@ -2,8 +2,8 @@
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 use quorate_raft::{
-    Body, Effect, Image, Lab, LogId, Machine as _, NodeId, Outbox, Record, Seed, Term, Time,
-    node::{Builder, Change, Command, RaftNode},
+    Body, Builder, Change, Command, Effect, Image, Lab, LogId, Machine as _, NodeId, Outbox, RaftNode,
+    Record, Seed, Term, Time,
 };
 
 use crate::node::{

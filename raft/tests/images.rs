@@ -3,9 +3,8 @@
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 use quorate_raft::{
-    Chunk, Durable, Effect, Entries, Entry, Image, Index, Lab, LogId, Payload, Record, RecordError,
-    RecoverError, Seed, Snapshot, Stepper, Term, Time,
-    node::{Builder, Command, Event, RaftNode},
+    Builder, Chunk, Command, Durable, Effect, Entries, Entry, Event, Image, Index, Lab, LogId, Payload,
+    RaftNode, Record, RecordError, RecoverError, Seed, Snapshot, Stepper, Term, Time,
 };
 
 use crate::node::{A, B, C, SECOND, add, builder, cluster, node, outcome};

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 
 use quorate_machine::Rng;
 use quorate_raft::{
-    Body, Entry, Identity, Image, Index, Lab, NodeId, Refusal, Role, Stage, Term,
-    node::{Builder, Change, Command, Event, RaftNode},
+    Body, Builder, Change, Command, Entry, Event, Identity, Image, Index, Lab, NodeId, RaftNode, Refusal,
+    Role, Stage, Term,
 };
 use quorate_sim::{depth, harness::pick};
 

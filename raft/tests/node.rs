@@ -4,9 +4,8 @@
 use std::{cell::Cell, rc::Rc, time::Duration};
 
 use quorate_raft::{
-    Body, Bytes, Effect, Envelope, Image, Index, Lab, Members, MembersError, Message, NodeId, QuorumError,
-    Refusal, Role, Seed, Stage, Stepper, Tag, Term, Time,
-    node::{Builder, Change, Command, Event, RaftNode},
+    Body, Builder, Bytes, Change, Command, Effect, Envelope, Event, Image, Index, Lab, Members, MembersError,
+    Message, NodeId, QuorumError, RaftNode, Refusal, Role, Seed, Stage, Stepper, Tag, Term, Time,
 };
 use quorate_sim::harness::digest;
 use quorate_subjects::raft::founded_image;

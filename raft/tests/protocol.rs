@@ -1,11 +1,8 @@
 //! What the tests that Raft shares with the Paxos log need to know about Raft.
 
 use quorate_machine::NodeId;
-use quorate_raft::node::Builder;
-pub(crate) use quorate_raft::{
-    Message, Role,
-    node::{Command, Event, RaftNode as Node},
-};
+use quorate_raft::Builder;
+pub(crate) use quorate_raft::{Command, Event, Message, RaftNode as Node, Role};
 
 pub(crate) use crate::overload::Proposals;
 

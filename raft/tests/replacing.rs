@@ -5,8 +5,7 @@ use std::time::Duration;
 
 use quorate_machine::Rng;
 use quorate_raft::{
-    Body, Envelope, Image, Lab, Message, NodeId, Role, Waiting,
-    node::{Builder, Change, Command, Event, RaftNode},
+    Body, Builder, Change, Command, Envelope, Event, Image, Lab, Message, NodeId, RaftNode, Role, Waiting,
 };
 use quorate_sim::{depth, harness::NarrowLinks};
 

@@ -1,10 +1,7 @@
 //! A node that takes no part in a cluster says why, and what an operator can do.
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
-use quorate_raft::{
-    Body, IgnoreReason, Lab, NodeId, Refusal, Stage, Waiting,
-    node::{Change, Command, RaftNode},
-};
+use quorate_raft::{Body, Change, Command, IgnoreReason, Lab, NodeId, RaftNode, Refusal, Stage, Waiting};
 
 use crate::node::{
     A, B, C, D, SECOND, add, builder, cluster, create, listing, node, rejection, remove_and_add, swap_disk,

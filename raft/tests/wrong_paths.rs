@@ -2,8 +2,8 @@
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 use quorate_raft::{
-    Body, Durable as _, Envelope, Image, Lab, LogId, NodeId, Refusal, Seed, Snapshot, Stage, Waiting,
-    node::{Change, Command, Event, RaftNode},
+    Body, Change, Command, Durable as _, Envelope, Event, Image, Lab, LogId, NodeId, RaftNode, Refusal, Seed,
+    Snapshot, Stage, Waiting,
 };
 
 use crate::node::{

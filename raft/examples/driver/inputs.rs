@@ -6,7 +6,7 @@ use std::net::SocketAddr;
 use std::sync::mpsc::{self, Receiver, Sender, SyncSender};
 use std::time::Duration;
 
-use quorate_raft::node::{Message, NodeId};
+use quorate_raft::{Message, NodeId};
 
 /// How many inputs can share a sync.
 pub(crate) const BATCH_MAX: usize = 1024;

@@ -31,7 +31,7 @@ mod udp;
 
 use std::{net::TcpListener, thread};
 
-use quorate_raft::node::{Change, Command, Event, NodeId};
+use quorate_raft::{Change, Command, Event, NodeId};
 
 use self::driver::{Driver, Output, Result};
 use self::{files::Files, lines::Lines};

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use quorate_machine::Rng;
-use quorate_raft::node::{Command, Event, Index, NodeId, Time};
+use quorate_raft::{Command, Event, Index, NodeId, Time};
 
 use super::{
     cluster::{Cluster, Settings, TICK},

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, sync::LazyLock};
 
-use quorate_raft::node::{Bytes, Entries, Event, Index, Tag};
+use quorate_raft::{Bytes, Entries, Event, Index, Tag};
 
 use super::model::{State, number_of};
 

@@ -2,7 +2,7 @@
 
 use std::{cell::Cell, rc::Rc, time::Duration};
 
-use quorate_raft::node::{Bytes, Index, NodeId, Time};
+use quorate_raft::{Bytes, Index, NodeId, Time};
 
 use super::recipe::{self, FetchState, Result};
 

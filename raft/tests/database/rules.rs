@@ -3,8 +3,8 @@
 use std::{cell::Cell, rc::Rc, time::Duration};
 
 use quorate_raft::{
-    Body, ClusterId, Envelope, Payload, WalId,
-    node::{Builder, Bytes, Entry, Event, Index, LogId, Message, NodeId, RaftNode, Seed, Term, Time},
+    Body, Builder, Bytes, ClusterId, Entry, Envelope, Event, Index, LogId, Message, NodeId, Payload,
+    RaftNode, Seed, Term, Time, WalId,
 };
 use quorate_subjects::raft::founded_image;
 

@@ -3,10 +3,7 @@
 //! It omits the rejections that a follower gets from its leader, or reports after queueing.
 
 use quorate_machine::{Effect, Input, Machine as _, Outbox, Tag, Time};
-use quorate_raft::{
-    Refusal,
-    node::{Command, Event},
-};
+use quorate_raft::{Command, Event, Refusal};
 
 use super::node::Node;
 

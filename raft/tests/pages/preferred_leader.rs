@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use quorate_raft::node::{Command, NodeId, RaftNode, Time};
+use quorate_raft::{Command, NodeId, RaftNode, Time};
 
 fn prefer(node: &RaftNode, now: Time, preferred: NodeId) -> Option<Command> {
     let progress = node.progress().find(|peer| peer.id == preferred)?; // only a leader has it
@@ -18,7 +18,7 @@ fn prefer(node: &RaftNode, now: Time, preferred: NodeId) -> Option<Command> {
 
 #[test]
 fn the_leadership_moves_to_the_preferred_node() -> Result<(), Box<dyn std::error::Error>> {
-    use quorate_raft::node::{Builder, Lab};
+    use quorate_raft::{Builder, Lab};
 
     let members = [(NodeId(1), "a:7000"), (NodeId(2), "b:7000"), (NodeId(3), "c:7000")];
     let mut lab: Lab<RaftNode> = Lab::new();

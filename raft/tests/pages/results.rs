@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::hash::{BuildHasher, RandomState};
 
-use quorate_raft::node::{Command, Event, Tag};
+use quorate_raft::{Command, Event, Tag};
 
 type Result<T> = std::result::Result<T, Box<dyn std::error::Error>>;
 
@@ -88,7 +88,7 @@ impl Server {
 fn a_proposal_gets_its_own_result_after_a_lost_wal() -> Result<()> {
     use std::time::Duration;
 
-    use quorate_raft::node::{Builder, Change, Image, Lab, NodeId, RaftNode};
+    use quorate_raft::{Builder, Change, Image, Lab, NodeId, RaftNode};
 
     let members = [(NodeId(1), "a:7000"), (NodeId(2), "b:7000"), (NodeId(3), "c:7000")];
     let mut lab: Lab<RaftNode> = Lab::new();

@@ -1,6 +1,6 @@
 //! The code of "Your own tables" in the advanced topics.
 
-use quorate_raft::node::{Chunk, Entry, Identity, Image, Index, LogId, NodeId, Record, Snapshot, Term};
+use quorate_raft::{Chunk, Entry, Identity, Image, Index, LogId, NodeId, Record, Snapshot, Term};
 
 #[derive(Default)]
 struct Tables {
@@ -48,7 +48,7 @@ impl Tables {
 
 #[test]
 fn a_node_restarts_from_the_snapshot_in_its_tables() -> Result<(), Box<dyn std::error::Error>> {
-    use quorate_raft::node::{Builder, Command, Effect, Event, Seed, Stepper, Time};
+    use quorate_raft::{Builder, Command, Effect, Event, Seed, Stepper, Time};
 
     let builder = Builder::new(NodeId(1), [(NodeId(1), "a:7000")])?;
     let now = Time::ZERO;

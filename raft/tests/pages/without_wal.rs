@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use quorate_raft::node::{
+use quorate_raft::{
     Builder, Change, Command, Effect, Event, Image, NodeId, RaftNode, Seed, Stepper, Time, Waiting,
 };
 

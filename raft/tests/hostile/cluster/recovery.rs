@@ -1,7 +1,7 @@
 //! The recovery from a lost majority, as the guide describes it: the best surviving WAL bootstraps a new cluster.
 
 use quorate_machine::{Durable as _, NodeId, Seed};
-use quorate_raft::{Image, Index, LogId, Term, node::RaftNode};
+use quorate_raft::{Image, Index, LogId, RaftNode, Term};
 
 use super::{super::node::State, Cluster, pick};
 

@@ -5,10 +5,7 @@ use bytes::Bytes;
 use litemap::LiteMap;
 use quickcheck::Gen;
 use quorate_machine::{Effect, EffectOf, NodeId, Rng, Tag, Time};
-use quorate_raft::{
-    Image, Index, Members, Message, Refusal,
-    node::{Builder, Change, Command, Event, RaftNode},
-};
+use quorate_raft::{Builder, Change, Command, Event, Image, Index, Members, Message, RaftNode, Refusal};
 use quorate_sim::{
     Answers, App, Invariant, Marks, Plan, Step, StepKind, Subject, View, invariant,
     laws::{Scripted, below, some_node},
