@@ -23,6 +23,7 @@ mod directory;
 #[path = "../../raft/examples/driver/mod.rs"]
 mod driver;
 mod node;
+#[path = "../../raft/examples/database/recipe.rs"]
 pub(crate) mod recipe;
 pub(crate) mod tcp;
 pub(crate) mod transfer;

@@ -404,7 +404,7 @@ fn assert_child_succeeds(role: &str) {
 }
 
 pub(crate) fn the_page_has_the_recipe() {
-    let recipe = include_str!("../../raft_sqlite/recipe.rs");
+    let recipe = include_str!("../../../raft/examples/database/recipe.rs");
     let (_, code) = recipe.split_once("\n\n").unwrap();
     let page = include_str!("../../../raft/docs/database.md");
     assert!(page.contains(&format!("```rust\n{code}```\n")), "copy recipe.rs into raft/docs/database.md");
