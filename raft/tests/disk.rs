@@ -5,9 +5,9 @@ use core::time::Duration;
 use quorate_machine::{Lab, NodeId};
 use quorate_quorum::Voters;
 use quorate_raft::{Body, Command, Config, Event, RaftNode, Role, Term};
-use quorate_subjects::raft::founded_image;
+use quorate_subjects::raft::{founded_image, started_lab};
 
-use crate::node::{create, message};
+use crate::node::message;
 
 const IDS: [NodeId; 3] = [NodeId(1), NodeId(2), NodeId(3)];
 
@@ -27,12 +27,8 @@ fn reach(lab: &mut Lab<RaftNode>, role: Role) -> NodeId {
 
 #[test]
 fn a_leader_whose_disk_stops_answering_steps_down() {
-    let mut lab = Lab::new();
     let disk_timeout = Duration::from_millis(400);
-    for id in IDS {
-        lab.start(id, Config { disk_timeout, ..config(id) }.into()).expect("a valid configuration");
-    }
-    create(&mut lab, &IDS);
+    let mut lab = started_lab(0, &IDS, |id| Config { disk_timeout, ..config(id) }.into());
     let leader = reach(&mut lab, Role::Leader);
     lab.run(Duration::from_secs(1));
     while lab.next_event(Duration::ZERO).is_some() {}
@@ -52,12 +48,8 @@ fn a_leader_whose_disk_stops_answering_steps_down() {
 /// after a crash.
 #[test]
 fn a_candidate_is_not_elected_before_its_own_vote_is_durable() {
-    let mut lab: Lab<RaftNode> = Lab::new();
+    let mut lab = started_lab(0, &IDS, |id| config(id).into());
     let [own, others @ ..] = IDS;
-    for id in IDS {
-        lab.start(id, config(id).into()).expect("a valid configuration");
-    }
-    create(&mut lab, &IDS);
     for id in others {
         lab.pause(id);
     }

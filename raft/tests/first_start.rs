@@ -7,10 +7,10 @@ use quorate_raft::{
     Body, Builder, Change, Command, Config, ConfigError, Durable as _, Event, Image, Lab, NodeId, RaftNode,
     Record, RecordError, RecoverError, Refusal, Seed, Time, Voters,
 };
+use quorate_subjects::raft::create_cluster;
 
 use crate::node::{
-    A, B, C, D, MILLI, add, builder, cluster, create, listing, node, outcome, proposals, rejection, wipe,
-    writes,
+    A, B, C, D, MILLI, add, builder, cluster, listing, node, outcome, proposals, rejection, wipe, writes,
 };
 
 const E: NodeId = NodeId(5);
@@ -29,7 +29,7 @@ pub(crate) fn empty_nodes_form_a_cluster_only_on_request() {
         let mut lab = started(ids);
         assert!(!writes(&mut lab, A, "x"), "{ids:?}");
 
-        create(&mut lab, ids);
+        create_cluster(&mut lab, A);
         assert!(writes(&mut lab, A, "x"), "{ids:?}");
         assert_eq!(rejection(&mut lab, A, &Command::NewCluster), Refusal::ClusterExists);
     }
@@ -116,7 +116,7 @@ fn nodes_with_different_lists_form_no_cluster() {
 #[test]
 fn joining_nodes_form_no_cluster_of_their_own() {
     let mut lab = started(&[A]);
-    create(&mut lab, &[A]);
+    create_cluster(&mut lab, A);
 
     lab.lose(|from, to, _| from == A || to == A);
     for id in [B, C] {
@@ -153,7 +153,7 @@ pub(crate) fn late_messages_of_the_first_start_do_not_admit_a_later_wal() {
         }
         false
     });
-    create(&mut lab, &[A, B, C]);
+    create_cluster(&mut lab, A);
     lab.crash(C);
     assert!(writes(&mut lab, A, "x"));
 

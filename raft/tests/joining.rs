@@ -9,10 +9,9 @@ use quorate_raft::{
     Role, Stage, Term,
 };
 use quorate_sim::{depth, harness::pick};
+use quorate_subjects::raft::started_lab;
 
-use crate::node::{
-    A, B, C, D, MILLI, SECOND, add, builder, cluster, create, listing, node, outcome, rejection,
-};
+use crate::node::{A, B, C, D, MILLI, SECOND, add, builder, cluster, listing, node, outcome, rejection};
 
 /// A second joining node.
 const E: NodeId = NodeId(5);
@@ -162,14 +161,10 @@ fn drawn(id: NodeId, rng: &mut Rng) -> Builder {
 fn join_under_faults(seed: u64) -> History {
     let ids = [A, B, C, D, E];
     let mut rng = Rng::new(seed);
-    let mut lab = Lab::with_seed(seed);
     let mut history = History::default();
 
     // While an initial member has never responded to a leader, the log gets no membership entry.
-    for id in ids {
-        lab.start(id, drawn(id, &mut rng)).unwrap();
-    }
-    create(&mut lab, &[A, B, C]);
+    let mut lab = started_lab(seed, &ids, |id| drawn(id, &mut rng));
     lab.crash(C);
     lab.submit(A, Command::Propose("early".into()));
     history.run(&mut lab, 1_500);

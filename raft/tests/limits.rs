@@ -8,9 +8,7 @@ use quorate_raft::{
     Body, Builder, Bytes, Change, Chunk, Command, Config, ConfigError, Entry, Envelope, Event, Identity,
     Index, LogId, Members, Message, Payload, RaftNode, Refusal, Rejected, Role, Seed, Snapshot, Term, Time,
 };
-use quorate_subjects::raft::founded_image;
-
-use crate::node::create;
+use quorate_subjects::raft::{founded_image, started_lab};
 
 const IDS: [NodeId; 3] = [NodeId(1), NodeId(2), NodeId(3)];
 
@@ -21,13 +19,11 @@ fn config(ids: &[NodeId], id: NodeId) -> Config {
 
 /// A cluster that has elected its leader.
 fn cluster(ids: &[NodeId], adjust: impl Fn(&mut Config)) -> Lab<RaftNode> {
-    let mut lab = Lab::new();
-    for id in ids {
-        let mut config = config(ids, *id);
+    let mut lab = started_lab(0, ids, |id| {
+        let mut config = config(ids, id);
         adjust(&mut config);
-        lab.start(*id, config.into()).expect("a valid configuration");
-    }
-    lab.submit(ids[0], Command::NewCluster);
+        config.into()
+    });
     lab.run(Duration::from_secs(2));
     lab
 }
@@ -272,12 +268,7 @@ pub(crate) fn a_short_log_takes_long_appends() {
 
 /// The third node returns when the others have compacted their logs into a snapshot of a hundred chunks.
 fn late_node(snapshot_part_bytes_max: usize, snapshot_parts_max: u32) -> RaftNode {
-    let mut lab = Lab::new();
-    for id in IDS {
-        lab.start(id, Config { log_keep_entries: 0, ..config(&IDS, id) }.into())
-            .expect("a valid configuration");
-    }
-    create(&mut lab, &IDS);
+    let mut lab = started_lab(0, &IDS, |id| Config { log_keep_entries: 0, ..config(&IDS, id) }.into());
     lab.crash(IDS[2]);
     lab.run(Duration::from_secs(2));
     for id in [IDS[0], IDS[1]] {

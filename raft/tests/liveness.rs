@@ -7,10 +7,10 @@ use quorate_raft::{
     Body, Builder, Change, Command, Durable, Entry, Event, Lab, NodeId, Payload, RaftNode, Refusal, Role,
     Seed, Status, Stepper,
 };
-use quorate_subjects::raft::founded_image;
+use quorate_subjects::raft::{create_cluster, founded_image, started_lab};
 
 use crate::node::{
-    A, B, C, D, MILLI, SECOND, add, builder, cluster, create, message, node, outcome, rejection, wait_for,
+    A, B, C, D, MILLI, SECOND, add, builder, cluster, message, node, outcome, rejection, wait_for,
 };
 
 fn write() -> Command {
@@ -272,7 +272,7 @@ pub(crate) fn a_node_in_a_crash_loop_does_not_keep_winning() {
         for id in [A, B, C] {
             start(&mut lab, id);
         }
-        create(&mut lab, &[A, B, C]);
+        create_cluster(&mut lab, A);
         let first = next_leader(&mut lab);
         for wins in 1.. {
             lab.run(20 * MILLI);
@@ -338,11 +338,7 @@ pub(crate) fn a_learner_is_added_after_the_first_leader_has_died() {
 
 /// `C` has stopped right after the first start, before any election.
 fn without_third_voter() -> Lab<RaftNode> {
-    let mut lab = Lab::new();
-    for id in [A, B, C] {
-        lab.start(id, builder(id)).unwrap();
-    }
-    create(&mut lab, &[A, B, C]);
+    let mut lab = started_lab(0, &[A, B, C], builder);
     lab.crash(C);
     lab
 }

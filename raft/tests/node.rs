@@ -5,10 +5,10 @@ use std::{cell::Cell, rc::Rc, time::Duration};
 
 use quorate_raft::{
     Body, Builder, Bytes, Change, Command, Effect, Envelope, Event, Image, Index, Lab, Members, MembersError,
-    Message, NodeId, QuorumError, RaftNode, Refusal, Role, Seed, Stage, Stepper, Tag, Term, Time,
+    Message, NodeId, QuorumError, RaftNode, Refusal, Role, Seed, Stepper, Tag, Term, Time,
 };
 use quorate_sim::harness::digest;
-use quorate_subjects::raft::founded_image;
+use quorate_subjects::raft::{founded_image, started_lab};
 
 pub(crate) const SECOND: Duration = Duration::from_secs(1);
 pub(crate) const MILLI: Duration = Duration::from_millis(1);
@@ -40,11 +40,7 @@ pub(crate) fn upgraded_cluster(edit: fn(Builder) -> Builder) -> Lab<RaftNode> {
 
 /// Three members, of which `A` leads, and `D`, which waits to be added.
 pub(crate) fn cluster(edit: fn(Builder) -> Builder) -> Lab<RaftNode> {
-    let mut lab = Lab::new();
-    for id in [A, B, C, D] {
-        lab.start(id, edit(builder(id))).unwrap();
-    }
-    lab.submit(A, Command::NewCluster);
+    let mut lab = started_lab(0, &[A, B, C, D], |id| edit(builder(id)));
     lab.run(2 * SECOND);
     let leader = node(&lab, A).status().leader.unwrap();
     assert!(matches!(outcome(&mut lab, leader, Command::TransferLeadership(Some(A))), Event::Done { .. }));
@@ -55,17 +51,6 @@ pub(crate) fn cluster(edit: fn(Builder) -> Builder) -> Lab<RaftNode> {
 
 pub(crate) fn node(lab: &Lab<RaftNode>, id: NodeId) -> &RaftNode {
     lab.node(id).unwrap()
-}
-
-/// Lets these nodes, which must all run, create their cluster. No election timeout passes.
-pub(crate) fn create(lab: &mut Lab<RaftNode>, ids: &[NodeId]) {
-    lab.submit(ids[0], Command::NewCluster);
-    let end = lab.now() + 250 * MILLI;
-    let is_admitted = |image: &Image| image.identity.as_ref().is_some_and(|it| it.stage == Stage::Admitted);
-    while !ids.iter().all(|id| lab.disk(*id).is_some_and(is_admitted)) {
-        assert!(lab.next_step(end).is_some(), "the cluster is not created");
-    }
-    lab.take_events();
 }
 
 /// A message between the WALs of two running nodes.
@@ -154,11 +139,7 @@ fn a_follower_replaces_the_leader_and_every_node_reports_each_step() {
 
 #[test]
 fn one_list_replaces_the_only_voter() {
-    let mut lab: Lab<RaftNode> = Lab::new();
-    for id in [A, B] {
-        lab.start(id, Builder::new(id, [(A, "a")]).unwrap()).unwrap();
-    }
-    lab.submit(A, Command::NewCluster);
+    let mut lab = started_lab(0, &[A, B], |id| listing(id, &[A]));
     lab.run(10 * MILLI);
     assert_eq!(node(&lab, A).role(), Role::Leader, "a sole voter leads without a timeout");
     assert_eq!(rejection(&mut lab, A, &Command::TransferLeadership(None)), Refusal::NoOtherVoter);

@@ -9,6 +9,7 @@ use quorate_sim::depth;
 use quorate_sim::overload::{
     Call, Clients, Cluster, Ended, IDS, Scenario, Snapshots, Workload, mean_latency_with_loss,
 };
+use quorate_subjects::raft::started_lab;
 
 use crate::{
     links::burst,
@@ -106,12 +107,8 @@ pub(crate) fn an_overloaded_follower_forwards_only_proposals_that_can_succeed() 
 
 #[test]
 pub(crate) fn a_follower_forwards_its_queue_after_all_batches_were_rejected() {
-    let mut lab = Lab::<RaftNode>::new();
-    for id in IDS {
-        let voters = Voters::majority(IDS).expect("three voters");
-        lab.start(id, Config::new(id, voters).into()).expect("the defaults are valid");
-    }
-    lab.submit(IDS[0], Command::NewCluster);
+    let voters = Voters::majority(IDS).expect("three voters");
+    let mut lab = started_lab(0, &IDS, |id| Config::new(id, voters.clone()).into());
     lab.run(2 * SECOND);
 
     let leader = lab.node(IDS[0]).and_then(|node| node.status().leader).expect("it was elected");

@@ -3,11 +3,10 @@
 use core::{cell::Cell, time::Duration};
 use std::rc::Rc;
 
-use quorate_machine::{Lab, NodeId, Rng};
+use quorate_machine::{NodeId, Rng};
 use quorate_quorum::Voters;
-use quorate_raft::{Body, Command, Config, Index, RaftNode, Role};
-
-use crate::node::create;
+use quorate_raft::{Body, Command, Config, Index, Role};
+use quorate_subjects::raft::started_lab;
 
 const IDS: [NodeId; 3] = [NodeId(1), NodeId(2), NodeId(3)];
 const CHUNKS: u32 = 200;
@@ -19,11 +18,7 @@ fn config(id: NodeId) -> Config {
 
 #[test]
 pub(crate) fn an_overtaken_commit_is_not_forgotten() {
-    let mut lab: Lab<RaftNode> = Lab::new();
-    for id in IDS {
-        lab.start(id, config(id).into()).expect("a valid configuration");
-    }
-    create(&mut lab, &IDS);
+    let mut lab = started_lab(0, &IDS, |id| config(id).into());
     lab.run(Duration::from_secs(2));
     let leads = |id: &NodeId| lab.node(*id).is_some_and(|node| node.status().role == Role::Leader);
     let leader = IDS.into_iter().find(leads).expect("a leader");
@@ -43,11 +38,7 @@ pub(crate) fn an_overtaken_commit_is_not_forgotten() {
 
 #[test]
 pub(crate) fn overtaken_chunks_are_sent_about_once() {
-    let mut lab: Lab<RaftNode> = Lab::new();
-    for id in IDS {
-        lab.start(id, config(id).into()).expect("a valid configuration");
-    }
-    create(&mut lab, &IDS);
+    let mut lab = started_lab(0, &IDS, |id| config(id).into());
     lab.crash(IDS[2]);
     lab.submit(IDS[0], Command::Propose("hello".into()));
     lab.run(Duration::from_secs(2));

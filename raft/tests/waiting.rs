@@ -2,9 +2,10 @@
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 use quorate_raft::{Body, Change, Command, IgnoreReason, Lab, NodeId, RaftNode, Refusal, Stage, Waiting};
+use quorate_subjects::raft::started_lab;
 
 use crate::node::{
-    A, B, C, D, SECOND, add, builder, cluster, create, listing, node, rejection, remove_and_add, swap_disk,
+    A, B, C, D, SECOND, add, builder, cluster, listing, node, rejection, remove_and_add, swap_disk,
     upgraded_cluster, wipe,
 };
 
@@ -147,10 +148,7 @@ fn a_majority_that_is_only_down_is_not_lost() {
 
 #[test]
 fn a_node_of_another_cluster_says_so() {
-    let mut other = Lab::with_seed(1);
-    other.start(C, listing(C, &[C])).unwrap();
-    other.start(D, listing(D, &[C])).unwrap();
-    create(&mut other, &[C]);
+    let mut other = started_lab(1, &[C, D], |id| listing(id, &[C]));
     other.run(SECOND);
     other.submit(C, Command::ChangeMembership(vec![add(D)]));
     other.run(SECOND);

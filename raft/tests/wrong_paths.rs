@@ -5,9 +5,10 @@ use quorate_raft::{
     Body, Change, Command, Durable as _, Envelope, Event, Image, Lab, LogId, NodeId, RaftNode, Refusal, Seed,
     Snapshot, Stage, Waiting,
 };
+use quorate_subjects::raft::started_lab;
 
 use crate::node::{
-    A, B, C, D, MILLI, SECOND, add, builder, cluster, create, listing, node, outcome, proposals, rejection,
+    A, B, C, D, MILLI, SECOND, add, builder, cluster, listing, node, outcome, proposals, rejection,
     remove_and_add, swap_disk, upgraded_cluster, wipe, writes,
 };
 
@@ -118,11 +119,7 @@ fn a_second_process_does_not_displace_a_running_member() {
 #[test]
 pub(crate) fn a_node_with_the_wal_of_another_cluster_serves_no_read() {
     let [mut production, staging] = [(1, "production"), (2, "staging")].map(|(seed, data)| {
-        let mut lab = Lab::with_seed(seed);
-        for id in [A, B, C] {
-            lab.start(id, builder(id)).unwrap();
-        }
-        create(&mut lab, &[A, B, C]);
+        let mut lab = started_lab(seed, &[A, B, C], builder);
         lab.submit(A, Command::Campaign);
         assert!(writes(&mut lab, A, data));
         lab

@@ -11,10 +11,9 @@ use std::{
 };
 
 use quorate_machine::Rng;
-use quorate_raft::WalId;
 use quorate_raft::{
     Builder, Bytes, Change, Command, Durable, Event, IgnoreReason, Image, Index, Lab, Message, NodeId,
-    RaftNode, Role, Seed,
+    RaftNode, Role, Seed, WalId,
 };
 
 use super::{

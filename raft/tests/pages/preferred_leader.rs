@@ -17,25 +17,21 @@ fn prefer(node: &RaftNode, now: Time, preferred: NodeId) -> Option<Command> {
 }
 
 #[test]
-fn the_leadership_moves_to_the_preferred_node() -> Result<(), Box<dyn std::error::Error>> {
-    use quorate_raft::{Builder, Lab};
+fn the_leadership_moves_to_the_preferred_node() {
+    use quorate_subjects::raft::started_lab;
 
-    let members = [(NodeId(1), "a:7000"), (NodeId(2), "b:7000"), (NodeId(3), "c:7000")];
-    let mut lab: Lab<RaftNode> = Lab::new();
-    for (id, _) in members {
-        lab.start(id, Builder::new(id, members)?)?;
-    }
-    lab.submit(NodeId(1), Command::NewCluster);
-    lab.submit(NodeId(1), Command::Campaign);
+    use crate::node::{A, B, C, builder, node};
+
+    let mut lab = started_lab(0, &[A, B, C], builder);
+    lab.submit(A, Command::Campaign);
 
     for _ in 0..3 {
         lab.run(Duration::from_secs(2));
-        for (id, _) in members {
-            if let Some(command) = prefer(lab.node(id).ok_or("it is down")?, lab.now(), NodeId(3)) {
+        for id in [A, B, C] {
+            if let Some(command) = prefer(node(&lab, id), lab.now(), C) {
                 lab.submit(id, command);
             }
         }
     }
-    assert_eq!(lab.node(NodeId(1)).and_then(RaftNode::leader), Some(NodeId(3)));
-    Ok(())
+    assert_eq!(node(&lab, A).leader(), Some(C));
 }

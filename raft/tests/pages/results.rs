@@ -88,32 +88,25 @@ impl Server {
 fn a_proposal_gets_its_own_result_after_a_lost_wal() -> Result<()> {
     use std::time::Duration;
 
-    use quorate_raft::{Builder, Change, Image, Lab, NodeId, RaftNode};
+    use quorate_subjects::raft::started_lab;
 
-    let members = [(NodeId(1), "a:7000"), (NodeId(2), "b:7000"), (NodeId(3), "c:7000")];
-    let mut lab: Lab<RaftNode> = Lab::new();
-    for (id, _) in members {
-        lab.start(id, Builder::new(id, members)?)?;
-    }
-    lab.submit(NodeId(1), Command::NewCluster);
+    use crate::node::{A, B, C, builder, remove_and_add, wipe};
+
+    let mut lab = started_lab(0, &[A, B, C], builder);
 
     // Both proposals have the sequence number 1, because the node loses its WAL between them.
-    let id = NodeId(3);
     for (amount, total) in [(5, 5), (2, 7)] {
         let mut server = Server::new();
-        let tag = server.propose(amount, |command| lab.submit(id, command))?;
+        let tag = server.propose(amount, |command| lab.submit(C, command))?;
         lab.run(Duration::from_secs(2));
-        for (_, event) in lab.take_events().into_iter().filter(|(node, _)| *node == id) {
+        for (_, event) in lab.take_events().into_iter().filter(|(node, _)| *node == C) {
             server.handle(event)?;
         }
         assert_eq!(server.replies[&tag], Reply::Total(total));
 
-        lab.replace_disk(id, Image::default());
-        lab.start(id, Builder::new(id, members)?)?;
-        for change in [Change::Remove { id }, Change::AddVoter { id, address: "c:7000".into() }] {
-            lab.run(Duration::from_secs(2));
-            lab.submit(NodeId(1), Command::ChangeMembership(vec![change]));
-        }
+        wipe(&mut lab, C);
+        lab.run(Duration::from_secs(2));
+        remove_and_add(&mut lab, A, C);
     }
     Ok(())
 }

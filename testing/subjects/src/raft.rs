@@ -7,6 +7,8 @@ pub mod draw;
 mod elections;
 pub mod explored;
 mod invariants;
+#[cfg(feature = "raft")]
+mod lab;
 mod marks;
 #[cfg(feature = "raft")]
 pub mod members;
@@ -32,6 +34,8 @@ use quorate_sim::{Invariant, Plan, View};
 
 use self::cluster::Protocol;
 pub use self::cluster::Service;
+#[cfg(feature = "raft")]
+pub use self::lab::{create_cluster, started_lab};
 pub use crate::plans::{self, DISK_TIMEOUT, ELECTION_TIMEOUT, HEARTBEAT};
 pub use crate::raft_spec::founded_image;
 use crate::raft_spec::{self, Report, Settings, image_with_wals};
