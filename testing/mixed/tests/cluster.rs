@@ -16,9 +16,7 @@ use crate::{
     messages,
     network::{Duplicate, Network},
     node::{Node, Report, Request, Start, Status, Version},
-    paxos_wal_ids, released,
-    settings::{Draw, NODES, Protocol, Settings},
-    wal_ids,
+    settings::{Draw, Ids, NODES, Protocol, Settings},
 };
 
 /// A command whose outcome must be checked.
@@ -33,6 +31,7 @@ struct Server {
     applied: u64,
     /// The highest index that the server has applied since it got its disk.
     reached: u64,
+    has_id_zero: bool,
 }
 
 pub struct Cluster {
@@ -41,8 +40,6 @@ pub struct Cluster {
     pub settings: Settings,
     pub history: History,
     pub coverage: Coverage,
-    /// Whether changes may add a node. While the versions are mixed, that ignores the upgrade step.
-    pub may_add: bool,
     servers: BTreeMap<NodeId, Server>,
     writes: u64,
     open: BTreeMap<Tag, Open>,
@@ -55,16 +52,15 @@ pub struct Cluster {
 /// The nodes and the network.
 impl Cluster {
     /// Starts all nodes with the release, and lets them begin their WALs.
-    pub fn new(protocol: Protocol, seed: u64) -> Self {
+    pub fn new(protocol: Protocol, ids: Ids, seed: u64) -> Self {
         let mut rng = Rng::new(seed).fork(1);
         let (duplicate_sender, duplicates) = mpsc::channel();
         let mut cluster = Self {
             lab: Lab::with_seed(seed),
-            settings: Settings::draw(protocol, &mut rng),
+            settings: Settings::draw(protocol, ids, &mut rng),
             rng,
             history: History::default(),
             coverage: Coverage::default(),
-            may_add: true,
             servers: BTreeMap::new(),
             writes: 0,
             open: BTreeMap::new(),
@@ -74,7 +70,11 @@ impl Cluster {
         };
 
         for id in NODES {
-            cluster.servers.insert(id, Server { version: Version::Released, applied: 0, reached: 0 });
+            // Unless it is an initial member, the last node joins with an id even if the others have none.
+            let has_id_zero = ids == Ids::Zero && id.0 <= cluster.settings.initial_members.max(4);
+            cluster
+                .servers
+                .insert(id, Server { version: Version::Released, applied: 0, reached: 0, has_id_zero });
             cluster.start(id);
         }
         cluster.run(Duration::from_millis(10));
@@ -91,8 +91,10 @@ impl Cluster {
         if !self.settings.keeps_state {
             server.applied = 0;
         }
-        let Server { version, applied, .. } = *server;
-        let Ok(()) = self.lab.start(id, Start { id, version, settings: self.settings, applied });
+        let Server { version, applied, has_id_zero, .. } = *server;
+        let incarnation_min = has_id_zero.into();
+        let Ok(()) =
+            self.lab.start(id, Start { id, version, settings: self.settings, applied, incarnation_min });
     }
 
     /// Crashes a node. Sometimes it has just replaced its WAL by a checkpoint.
@@ -107,7 +109,6 @@ impl Cluster {
         } else {
             self.lab.crash(id);
         }
-        self.check_wal(id);
     }
 
     /// Crashes a node and restarts it with the current code, from the records that the release has written.
@@ -117,35 +118,13 @@ impl Cluster {
         self.start(id);
     }
 
-    /// Restarts a node of the current code with an empty disk.
+    /// Restarts a node with an empty disk, and with the same version.
     pub fn wipe(&mut self, id: NodeId) {
         self.crash(id);
         self.lab.replace_disk(id, Vec::new());
-        self.servers.insert(id, Server { version: Version::Current, applied: 0, reached: 0 });
+        let version = self.servers[&id].version;
+        self.servers.insert(id, Server { version, applied: 0, reached: 0, has_id_zero: false });
         self.start(id);
-    }
-
-    /// The release must open a WAL of Raft until a node is added, and never one whose membership it would misread.
-    pub fn check_wal(&mut self, id: NodeId) {
-        let is_paxos = self.settings.protocol == Protocol::Paxos;
-        let reads = if is_paxos { released::reads_paxos_record } else { released::reads_raft_record };
-        let are_stored = if is_paxos { paxos_wal_ids::are_stored } else { wal_ids::are_stored };
-
-        let wal = self.lab.disk(id).unwrap();
-        let readable = wal.iter().take_while(|record| reads(record)).count();
-        assert!(self.may_add || readable == wal.len(), "{id} has stored a record that the release lacks");
-        assert!(!are_stored(&wal[..readable]), "the release opens a prefix of the WAL of {id}");
-        if are_stored(wal) {
-            self.coverage.count_unreadable("stored membership");
-        }
-    }
-
-    /// Where this message has WAL ids, if anywhere.
-    fn wal_ids_in(&self, message: &[u8]) -> Option<&'static str> {
-        match self.settings.protocol {
-            Protocol::Raft | Protocol::FixedRaft => wal_ids::in_message(message),
-            Protocol::Paxos => paxos_wal_ids::in_message(message),
-        }
     }
 
     pub fn set_network(&mut self, network: &Network) {
@@ -252,15 +231,9 @@ impl Cluster {
             Report::SnapshotNeeded { upto } => self.compact(id, upto),
             Report::Removed => self.mark(Mark::Removal, id),
             Report::Received(packet) => {
-                assert_eq!(self.wal_ids_in(&packet.bytes), None, "the release decodes WAL ids");
-                let kind = messages::check(self.settings.protocol, &packet.bytes);
-                self.coverage.count_message(packet.sender, kind);
-            }
-            Report::Undecodable(packet) => {
-                assert!(self.may_add, "{id} cannot decode {packet:?}{}", self.describe());
-                assert_eq!(self.servers[&id].version, Version::Released, "{id} cannot decode {packet:?}");
-                let place = self.wal_ids_in(&packet.bytes);
-                self.coverage.count_unreadable(place.expect("only WAL ids are new"));
+                if let Some(kind) = messages::check(&self.settings, &packet.bytes) {
+                    self.coverage.count_message(packet.sender, kind);
+                }
             }
             Report::Succeeded(tag) => {
                 self.end(tag, true);

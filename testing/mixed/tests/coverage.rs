@@ -19,6 +19,8 @@ pub enum Mark {
     Learner,
     /// The node has learned of its removal.
     Removal,
+    /// The node has been removed and added again, with an empty WAL.
+    Replacement,
     /// The leader has transferred its leadership to the node.
     Transfer,
 }
@@ -35,8 +37,6 @@ pub struct Coverage {
     cases: BTreeMap<Case, u64>,
     /// The messages that the other version has received, by the version of their sender and by their kind.
     messages: BTreeMap<(Version, &'static str), u64>,
-    /// The messages and WALs that the release cannot read, by where they have WAL ids.
-    unreadable: BTreeMap<&'static str, u64>,
 }
 
 impl Coverage {
@@ -48,14 +48,7 @@ impl Coverage {
         *self.messages.entry((sender, kind)).or_default() += 1;
     }
 
-    pub fn count_unreadable(&mut self, place: &'static str) {
-        *self.unreadable.entry(place).or_default() += 1;
-    }
-
     pub fn merge(&mut self, other: Self) {
-        for (place, count) in other.unreadable {
-            *self.unreadable.entry(place).or_default() += count;
-        }
         for (case, count) in other.cases {
             *self.cases.entry(case).or_default() += count;
         }
@@ -73,12 +66,6 @@ impl Coverage {
                 let case = Case { mark, node, leader };
                 assert!(self.cases.contains_key(&case), "no run has reached {case:?}");
             }
-        }
-    }
-
-    pub fn assert_unreadable(&self, places: &[&str]) {
-        for place in places {
-            assert!(self.unreadable.contains_key(place), "the release has met no WAL ids in any {place}");
         }
     }
 
@@ -100,9 +87,6 @@ impl fmt::Display for Coverage {
         }
         for ((sender, kind), count) in &self.messages {
             writeln!(f, "{count:>8} {kind} from {sender:?}")?;
-        }
-        for (place, count) in &self.unreadable {
-            writeln!(f, "{count:>8} unreadable: {place}")?;
         }
         Ok(())
     }

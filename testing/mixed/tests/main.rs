@@ -7,12 +7,10 @@ mod history;
 mod messages;
 mod network;
 mod node;
-mod paxos_wal_ids;
 mod recovery;
 mod released;
 mod settings;
 mod storm;
-mod wal_ids;
 
 use std::{env, ops::Range, panic};
 
@@ -21,49 +19,54 @@ use quorate_machine::{NodeId, Rng};
 use crate::{
     cluster::Cluster,
     coverage::{Coverage, Mark},
-    node::Membership,
-    settings::{Draw, NODES, Protocol},
-    storm::Changes,
+    node::Request,
+    settings::{Draw, Ids, NODES, Protocol},
 };
 
 const SEEDS: Range<u64> = 0..100;
 
+const PAXOS_MARKS: &[Mark] = &[Mark::Write, Mark::Read, Mark::Snapshot, Mark::Change, Mark::Replacement];
+const RAFT_MARKS: &[Mark] = &[
+    Mark::Write,
+    Mark::Read,
+    Mark::Snapshot,
+    Mark::Change,
+    Mark::Replacement,
+    Mark::Learner,
+    Mark::Removal,
+    Mark::Transfer,
+];
+
 #[test]
 fn raft() {
-    let marks =
-        [Mark::Write, Mark::Read, Mark::Snapshot, Mark::Change, Mark::Learner, Mark::Removal, Mark::Transfer];
-    sweep(Protocol::Raft, &marks, messages::RAFT_KINDS);
+    sweep(Protocol::Raft, Ids::Drawn, RAFT_MARKS, messages::RAFT_KINDS);
 }
 
 #[test]
-fn raft_with_additions_during_the_upgrade() {
-    let coverage = run_all(|seed| upgrade_carelessly(Protocol::Raft, seed));
-    if seeds() == SEEDS {
-        coverage.assert_unreadable(wal_ids::PLACES);
-    }
+fn raft_with_the_id_zero() {
+    sweep(Protocol::Raft, Ids::Zero, RAFT_MARKS, messages::RAFT_KINDS);
 }
 
 #[test]
 fn raft_with_fixed_voters() {
-    sweep(Protocol::FixedRaft, &[Mark::Write, Mark::Read, Mark::Snapshot], &[]);
+    for ids in [Ids::Drawn, Ids::Zero] {
+        sweep(Protocol::FixedRaft, ids, &[Mark::Write, Mark::Read, Mark::Snapshot, Mark::Replacement], &[]);
+    }
 }
 
 #[test]
 fn paxos_log() {
-    sweep(Protocol::Paxos, &[Mark::Write, Mark::Read, Mark::Snapshot, Mark::Change], messages::PAXOS_KINDS);
+    sweep(Protocol::Paxos, Ids::Drawn, PAXOS_MARKS, messages::PAXOS_KINDS);
 }
 
 #[test]
-fn paxos_log_with_additions_during_the_upgrade() {
-    let coverage = run_all(|seed| upgrade_carelessly(Protocol::Paxos, seed));
-    if seeds() == SEEDS {
-        coverage.assert_unreadable(paxos_wal_ids::PLACES);
-    }
+fn paxos_log_with_the_id_zero() {
+    sweep(Protocol::Paxos, Ids::Zero, PAXOS_MARKS, messages::PAXOS_KINDS);
 }
 
 /// Runs all seeds. The default seeds must reach these marks and send these kinds of message, from each version to the other.
-fn sweep(protocol: Protocol, marks: &[Mark], kinds: &[&'static str]) {
-    let coverage = run_all(|seed| upgrade(protocol, seed));
+fn sweep(protocol: Protocol, ids: Ids, marks: &[Mark], kinds: &[&'static str]) {
+    let coverage = run_all(|seed| upgrade(protocol, ids, seed));
     if seeds() == SEEDS {
         coverage.assert_marks(marks);
         coverage.assert_messages(kinds);
@@ -100,68 +103,29 @@ fn draw_order(seed: u64) -> [NodeId; 5] {
     NODES.map(|_| outdated.swap_remove(usize::try_from(rng.below(outdated.len() as u64)).unwrap()))
 }
 
-fn draw_changes(cluster: &mut Cluster) -> Changes {
-    let changes_members = cluster.settings.protocol != Protocol::FixedRaft && cluster.rng.percent(60);
-    if changes_members { Changes::Any } else { Changes::None }
-}
-
 /// One run. Each storm upgrades a node, and the cluster must recover from each.
-fn upgrade(protocol: Protocol, seed: u64) -> Coverage {
+fn upgrade(protocol: Protocol, ids: Ids, seed: u64) -> Coverage {
     let order = draw_order(seed);
-    let mut cluster = Cluster::new(protocol, seed);
+    let mut cluster = Cluster::new(protocol, ids, seed);
 
-    // In a third of the runs, the cluster is mixed from its first election.
+    // In a third of the runs, the cluster is mixed from its creation and its first election.
     let (upgraded, outdated) = order.split_at(usize::from(seed.is_multiple_of(3)));
     for &id in upgraded {
-        cluster.may_add = false;
         cluster.upgrade(id);
     }
+    if ids == Ids::Drawn {
+        cluster.lab.submit(NODES[0], Request::NewCluster);
+    }
     recovery::check(&mut cluster);
 
-    cluster.may_add = false;
+    // The first storm is excluded, so that both versions run when the disk is lost.
+    let replace_before = cluster.rng.pick(&outdated[1..]);
     for &id in outdated {
-        let changes = draw_changes(&mut cluster);
-        storm::run(&mut cluster, id, changes);
+        if id == replace_before {
+            recovery::replace_a_voter(&mut cluster);
+        }
+        storm::run(&mut cluster, id);
         recovery::check(&mut cluster);
     }
-
-    cluster.may_add = true;
-    replace_a_voter(&mut cluster);
-    cluster.coverage
-}
-
-/// After the upgrade, a voter loses its disk. The cluster with its new WAL must then recover from a further storm.
-fn replace_a_voter(cluster: &mut Cluster) {
-    let voters = cluster.status(cluster.leaders()[0]).unwrap().voters;
-    let lost = cluster.rng.pick(&voters);
-    cluster.wipe(lost);
-    recovery::replace(cluster, lost);
-
-    let changes = draw_changes(cluster);
-    storm::run(cluster, lost, changes);
-    recovery::check(cluster);
-}
-
-/// A run whose operator adds nodes and replaces a lost disk in the middle of the upgrade. The cluster may stall until
-/// the upgrade ends, but all checks of safety apply.
-fn upgrade_carelessly(protocol: Protocol, seed: u64) -> Coverage {
-    let mut cluster = Cluster::new(protocol, seed);
-    recovery::check(&mut cluster);
-
-    let order = draw_order(seed);
-    let lost = cluster.rng.pick(&order[..4]);
-    for id in order {
-        storm::run(&mut cluster, id, Changes::OnlyAdditions);
-        recovery::heal(&mut cluster);
-        if id == lost {
-            cluster.wipe(lost);
-            for to in [Membership::Absent, Membership::Voter] {
-                recovery::repeat_change(&mut cluster, lost, to);
-            }
-        }
-    }
-
-    recovery::replace(&mut cluster, lost);
-    recovery::check(&mut cluster);
     cluster.coverage
 }

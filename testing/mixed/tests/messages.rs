@@ -1,6 +1,9 @@
 //! Checks that both versions decode a message to the same kind and the same fields.
 
-use crate::{current, released, settings::Protocol};
+use crate::{
+    current, released,
+    settings::{Ids, Protocol, Settings},
+};
 
 pub const RAFT_KINDS: &[&str] = &[
     "PreVote",
@@ -24,8 +27,7 @@ pub const RAFT_KINDS: &[&str] = &[
     "Removed",
     "MissingRange",
     "RejectedWithRanges",
-    "QuerySupport",
-    "ReportSupport",
+    "Hello",
 ];
 
 pub const PAXOS_KINDS: &[&str] = &[
@@ -47,17 +49,22 @@ pub const PAXOS_KINDS: &[&str] = &[
     "Probe",
     "FetchWithRanges",
     "MissingRange",
+    "Hello",
 ];
 
-/// A decoded message, as `Debug` prints it in the current code.
+/// A decoded message, as `Debug` prints it.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Description {
+    /// Whether the envelope is not zero.
+    pub has_ids: bool,
     pub header: String,
     pub body: String,
 }
 
-/// Checks an encoded message, and returns its kind.
-pub fn check(protocol: Protocol, bytes: &[u8]) -> &'static str {
+/// Checks an encoded message, and returns its kind. In a cluster with the id zero, only a message with the envelope zero
+/// counts, because the release has another encoding for those.
+pub fn check(settings: &Settings, bytes: &[u8]) -> Option<&'static str> {
+    let protocol = settings.protocol;
     let description = current::describe(protocol, bytes);
     assert_eq!(
         description,
@@ -68,5 +75,6 @@ pub fn check(protocol: Protocol, bytes: &[u8]) -> &'static str {
     let kinds = if protocol == Protocol::Paxos { PAXOS_KINDS } else { RAFT_KINDS };
     let name = description.body.split([' ', '(']).next().unwrap();
     let kind = kinds.iter().find(|kind| **kind == name);
-    kind.unwrap_or_else(|| panic!("the list of the kinds of message lacks {name}"))
+    assert!(kind.is_some(), "the list of the kinds of message lacks {name}");
+    if settings.ids == Ids::Zero && description.has_ids { None } else { kind.copied() }
 }

@@ -13,7 +13,7 @@ use crate::{
 pub const DELAY_MAX: Duration = Duration::from_millis(DELAY_MILLIS_MAX);
 const DELAY_MILLIS_MAX: u64 = 1_500;
 /// Heartbeats and votes are shorter, and messages with data are longer.
-const SHORT_BYTES_MAX: usize = 48;
+const SHORT_BYTES_MAX: usize = 74;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Link {

@@ -21,6 +21,8 @@ pub struct Start {
     pub settings: Settings,
     /// The last index in the application's state.
     pub applied: u64,
+    /// With 1, an empty WAL counts as one that has run without an identity, so it has the id zero.
+    pub incarnation_min: u64,
 }
 
 /// An encoded message. The state machines see only the bytes.
@@ -32,6 +34,7 @@ pub struct Packet {
 
 #[derive(Debug)]
 pub enum Request {
+    NewCluster,
     Write(Vec<Vec<u8>>),
     Read,
     Compact { upto: u64, state: Vec<u8> },
@@ -63,8 +66,6 @@ pub enum Report {
     Removed,
     /// A message of the other version has arrived.
     Received(Packet),
-    /// The node has dropped a message that it cannot decode.
-    Undecodable(Packet),
     Succeeded(Tag),
     Rejected(Tag),
     Unknown(Tag),
@@ -153,8 +154,8 @@ impl Durable for Node {
 
     fn recover(start: Start, wal: Self::Image, seed: Seed, now: Time) -> Result<Self, Infallible> {
         let process = match start.version {
-            Version::Released => released::start(&start, &wal, seed.number(), now),
-            Version::Current => current::start(&start, &wal, seed, now),
+            Version::Released => released::start(&start, &wal, &seed, now),
+            Version::Current => current::start(&start, &wal, &seed, now),
         };
         Ok(Self(process))
     }

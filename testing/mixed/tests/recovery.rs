@@ -36,21 +36,24 @@ pub fn check(cluster: &mut Cluster) {
     settle(cluster);
     for id in NODES {
         cluster.assert_no_invalid_messages(id);
-        cluster.check_wal(id);
     }
 }
 
-/// Ends all faults. Then the operator removes a node whose disk is lost, and adds it again.
-pub fn replace(cluster: &mut Cluster, id: NodeId) {
-    heal(cluster);
-    cluster.run(DELAY_MAX);
+/// A voter of a recovered cluster loses its disk. The operator removes it, and adds it again.
+pub fn replace_a_voter(cluster: &mut Cluster) {
+    let leader = settle(cluster);
+    let voters = cluster.status(leader).unwrap().voters;
+    let id = cluster.rng.pick(&voters);
+
+    cluster.wipe(id);
     for to in [Membership::Absent, Membership::Voter] {
         assert!(repeat_change(cluster, id, to), "{id} does not become {to:?}{}", cluster.describe());
     }
+    cluster.mark(Mark::Replacement, id);
 }
 
 /// Submits a change to the leader once per second. Returns whether it has completed in time.
-pub fn repeat_change(cluster: &mut Cluster, id: NodeId, to: Membership) -> bool {
+fn repeat_change(cluster: &mut Cluster, id: NodeId, to: Membership) -> bool {
     for _ in 0..PATIENCE.as_secs() {
         if let [leader] = cluster.leaders()[..] {
             let status = cluster.status(leader).unwrap();
@@ -64,7 +67,7 @@ pub fn repeat_change(cluster: &mut Cluster, id: NodeId, to: Membership) -> bool 
     false
 }
 
-pub fn heal(cluster: &mut Cluster) {
+fn heal(cluster: &mut Cluster) {
     cluster.set_network(&Network::default());
     for id in NODES {
         cluster.lab.delay_disk(id, Duration::from_millis(1));

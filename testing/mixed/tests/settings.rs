@@ -13,15 +13,23 @@ pub const CHUNK_BYTES: usize = 200;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Protocol {
     Raft,
-    /// The released nodes are of the type `Raft`, without membership changes. They are upgraded to `RaftNode`.
+    /// Raft as `on_leader` of `quorate-replica` uses it: the membership changes only to replace a WAL.
     FixedRaft,
     Paxos,
+}
+
+/// Which ids the cluster and the WALs of its initial members have.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Ids {
+    Drawn,
+    Zero,
 }
 
 /// The settings of all nodes. Most limits are small, so that runs reach them.
 #[derive(Clone, Copy, Debug)]
 pub struct Settings {
     pub protocol: Protocol,
+    pub ids: Ids,
     /// The initial members are the nodes from 1 to this one.
     pub initial_members: u64,
     pub batch_bytes_max: usize,
@@ -36,9 +44,10 @@ pub struct Settings {
 }
 
 impl Settings {
-    pub fn draw(protocol: Protocol, rng: &mut Rng) -> Self {
+    pub fn draw(protocol: Protocol, ids: Ids, rng: &mut Rng) -> Self {
         Self {
             protocol,
+            ids,
             initial_members: if protocol == Protocol::FixedRaft { 5 } else { rng.pick(&[3, 3, 4, 5]) },
             batch_bytes_max: rng.pick(&[1_500, 8_000, 1 << 20]),
             batch_entries_max: rng.pick(&[4, 16, 4_096, 4_096]),

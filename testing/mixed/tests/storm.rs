@@ -16,27 +16,20 @@ struct Storm<'a> {
     network: Network,
     /// Most faults hit this node, so that they combine.
     victim: NodeId,
-    changes: Changes,
-}
-
-/// Which membership changes the clients of a storm submit.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub enum Changes {
-    None,
-    /// Other changes could remove a voter that is needed beside a lost disk.
-    OnlyAdditions,
-    Any,
+    /// Whether the clients submit membership changes.
+    has_changes: bool,
 }
 
 /// Runs a storm, and leaves its last faults in place. All nodes must be running.
-pub fn run(cluster: &mut Cluster, upgraded: NodeId, changes: Changes) {
+pub fn run(cluster: &mut Cluster, upgraded: NodeId) {
     let leader = cluster.leaders().first().copied().unwrap_or(upgraded);
     let status = cluster.status(leader).unwrap();
     let victim = if cluster.rng.percent(40) { leader } else { cluster.rng.pick(&status.members()) };
 
     let network = Network::draw(&mut cluster.rng);
     cluster.set_network(&network);
-    let mut storm = Storm { cluster, network, victim, changes };
+    let has_changes = cluster.settings.protocol != Protocol::FixedRaft && cluster.rng.percent(60);
+    let mut storm = Storm { cluster, network, victim, has_changes };
     if storm.cluster.rng.percent(50) {
         storm.cut_links(victim, Outage::AllMessages);
     }
@@ -67,7 +60,7 @@ pub fn draw_change(cluster: &mut Cluster, status: &Status) -> Option<(NodeId, Me
             let from = status.membership(id);
             let is_supported = to != Membership::Learner || cluster.settings.protocol == Protocol::Raft;
             let keeps_voters = to == Membership::Voter || status.voters_after(id, to).len() >= 3;
-            if is_supported && keeps_voters && to != from && (cluster.may_add || from != Membership::Absent) {
+            if is_supported && keeps_voters && to != from {
                 changes.push((id, to));
             }
         }
@@ -104,12 +97,10 @@ impl Storm<'_> {
                 cluster.lab.submit(leader, Request::Transfer(any));
             }
             // A paused node would apply the change to a later membership.
-            19 if self.changes != Changes::None && !cluster.lab.is_paused(either) => {
+            19 if self.has_changes && !cluster.lab.is_paused(either) => {
                 let Some(status) = cluster.status(either) else { return };
                 let Some((id, to)) = draw_change(cluster, &status) else { return };
-                if self.changes == Changes::Any || status.membership(id) == Membership::Absent {
-                    cluster.lab.submit(either, Request::Change { id, to });
-                }
+                cluster.lab.submit(either, Request::Change { id, to });
             }
             _ => {}
         }

@@ -3,10 +3,10 @@
 
 use std::{any::type_name, fmt::Debug};
 
-use quorate_machine::{Input, InputOf, NodeId, OutboxOf, Tag, Time};
+use quorate_machine::{Input, InputOf, NodeId, OutboxOf, Seed, Tag, Time};
 use serde::{Serialize, de::DeserializeOwned};
 
-use super::{Seed, machine};
+use super::machine;
 use crate::node::{Node, Packet, Process, Report, Request, Start, Status, Version};
 
 /// What differs between the protocols.
@@ -17,36 +17,31 @@ pub trait Adapter:
         Error: Debug,
     > + 'static
 {
-    fn start(start: &Start, image: Self::Image, seed: Seed, now: machine::Time) -> Self;
+    fn start(start: &Start, image: Self::Image, seed: machine::Seed, now: machine::Time) -> Self;
 
-    /// Returns the command for a request, or `None` if the request was submitted in another way or was dropped.
-    fn command(&mut self, now: machine::Time, tag: machine::Tag, request: Request) -> Option<Self::Command>;
+    /// Returns the command for a request, or `None` if it has none.
+    fn command(&self, request: Request) -> Option<Self::Command>;
 
     fn report(event: Self::Event) -> Option<Report>;
 
     fn summary(&self) -> Status;
-
-    /// The index at which to compact now, for a state machine that has no event for that.
-    fn snapshot_due(&self) -> Option<u64> {
-        None
-    }
 }
 
 struct Driver<M: Adapter> {
     machine: M,
     version: Version,
     out: machine::OutboxOf<M>,
-    snapshot_due: Option<u64>,
 }
 
-pub fn start<M: Adapter>(start: &Start, wal: &[Vec<u8>], seed: Seed, now: Time) -> Box<dyn Process> {
+pub fn start<M: Adapter>(start: &Start, wal: &[Vec<u8>], seed: &Seed, now: Time) -> Box<dyn Process> {
     let mut image = M::Image::default();
     for record in wal {
         M::absorb(&mut image, decode(record)).expect("the WAL must replay");
     }
 
+    let seed = machine::Seed::from_parts(seed.number(), seed.unix_nanos());
     let machine = M::start(start, image, seed, machine::Time::from_nanos(now.as_nanos()));
-    Box::new(Driver { machine, version: start.version, out: machine::Outbox::new(), snapshot_due: None })
+    Box::new(Driver { machine, version: start.version, out: machine::Outbox::new() })
 }
 
 impl<M: Adapter> Process for Driver<M> {
@@ -54,19 +49,15 @@ impl<M: Adapter> Process for Driver<M> {
         let now = machine::Time::from_nanos(now.as_nanos());
         let input = match input {
             Input::Receive { from, message } => {
-                let Some(decoded) = try_decode(&message.bytes) else {
-                    out.emit(Report::Undecodable(message));
-                    return;
-                };
+                let decoded = decode(&message.bytes);
                 if message.sender != self.version {
                     out.emit(Report::Received(message));
                 }
                 machine::Input::Receive { from: machine::NodeId(from.0), message: decoded }
             }
             Input::Submit { tag: Tag(tag), command: request } => {
-                let tag = machine::Tag(tag);
-                let Some(command) = self.machine.command(now, tag, request) else { return };
-                machine::Input::Submit { tag, command }
+                let Some(command) = self.machine.command(request) else { return };
+                machine::Input::Submit { tag: machine::Tag(tag), command }
             }
             Input::Persisted(ticket) => machine::Input::Persisted(machine::Ticket(ticket.0)),
             Input::Wake => machine::Input::Wake,
@@ -74,7 +65,6 @@ impl<M: Adapter> Process for Driver<M> {
 
         self.machine.step(now, input, &mut self.out);
         self.translate_effects(out);
-        self.request_snapshot(out);
     }
 
     fn deadline(&self) -> Option<Time> {
@@ -112,36 +102,15 @@ impl<M: Adapter> Driver<M> {
             }
         }
     }
-
-    fn request_snapshot(&mut self, out: &mut OutboxOf<Node>) {
-        let due = self.machine.snapshot_due();
-        if due == self.snapshot_due {
-            return;
-        }
-
-        self.snapshot_due = due;
-        if let Some(upto) = due {
-            out.emit(Report::SnapshotNeeded { upto });
-        }
-    }
 }
 
 fn encode(value: &impl Serialize) -> Vec<u8> {
     postcard::to_vec(value).unwrap()
 }
 
-pub fn try_decode<T: DeserializeOwned>(bytes: &[u8]) -> Option<T> {
-    let (value, rest) = postcard::take_from_bytes(bytes).ok()?;
-    assert!(
-        rest.is_empty(),
-        "{} decodes only a part of this {}: {bytes:?}",
-        module_path!(),
-        type_name::<T>()
-    );
-    Some(value)
-}
-
 pub fn decode<T: DeserializeOwned>(bytes: &[u8]) -> T {
-    try_decode(bytes)
-        .unwrap_or_else(|| panic!("{} cannot decode this {}: {bytes:?}", module_path!(), type_name::<T>()))
+    let Ok((value, [])) = postcard::take_from_bytes(bytes) else {
+        panic!("{} cannot decode all of this {}: {bytes:?}", module_path!(), type_name::<T>());
+    };
+    value
 }

@@ -3,9 +3,8 @@
 use quorate_machine as lab;
 
 use super::{
-    Seed,
     driver::Adapter,
-    raft_node::{Builder, Change, Command, Config, Event, Image, Index, NodeId, RaftNode, Role, Tag, Time},
+    raft::{Builder, Change, Command, Config, Event, Image, Index, NodeId, RaftNode, Role, Seed, Time},
 };
 use crate::{
     node::{Membership, Report, Request, Start, Status},
@@ -13,18 +12,22 @@ use crate::{
 };
 
 impl Adapter for RaftNode {
-    fn start(start: &Start, image: Image, seed: Seed, now: Time) -> Self {
+    fn start(start: &Start, mut image: Image, seed: Seed, now: Time) -> Self {
+        image.incarnation = image.incarnation.max(start.incarnation_min);
         let members = (1..=start.settings.initial_members).map(|id| (NodeId(id), address(id)));
         let builder = Builder::new(NodeId(start.id.0), members)
             .unwrap()
             .lease_reads(start.settings.lease_reads)
             .configure(|config| configure(config, start));
-        let node = builder.start(image, seed, now).expect("the node must start");
-        super::prepare_raft(node, start)
+
+        let mut node = builder.start(image, seed, now).expect("the node must start");
+        super::prepare_raft(&mut node, start);
+        node
     }
 
-    fn command(&mut self, _: Time, _: Tag, request: Request) -> Option<Command> {
+    fn command(&self, request: Request) -> Option<Command> {
         Some(match request {
+            Request::NewCluster => Command::NewCluster,
             Request::Write(list) => Command::ProposeAll(list.into_iter().map(Into::into).collect()),
             Request::Read => Command::Read,
             Request::Compact { upto, state } => Command::Compact { upto: Index(upto), state: state.into() },
@@ -65,7 +68,7 @@ impl Adapter for RaftNode {
     }
 }
 
-pub fn configure(config: &mut Config, start: &Start) {
+fn configure(config: &mut Config, start: &Start) {
     config.applied = Index(start.applied);
     config.proposal_bytes_max = PROPOSAL_BYTES_MAX;
     config.snapshot_part_bytes_max = CHUNK_BYTES;

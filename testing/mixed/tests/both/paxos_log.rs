@@ -1,24 +1,26 @@
-//! The adapter of the released Paxos log.
+//! The adapter of the Paxos log.
 
 use quorate_machine as lab;
-use released_paxos::{
-    Durable, NodeId, Tag, Time, Voters,
-    log::{Command, Config, Event, Image, Index, Log, Role},
-};
 
-use super::driver::Adapter;
+use super::{
+    driver::Adapter,
+    paxos::{
+        Durable, NodeId, Seed, Time, Voters,
+        log::{Command, Config, Event, Image, Index, Log, Role},
+    },
+};
 use crate::{
     node::{Report, Request, Start, Status},
     settings::{CHUNK_BYTES, PROPOSAL_BYTES_MAX},
 };
 
 impl Adapter for Log {
-    fn start(start: &Start, image: Image, seed: u64, now: Time) -> Self {
+    fn start(start: &Start, mut image: Image, seed: Seed, now: Time) -> Self {
+        image.incarnation = image.incarnation.max(start.incarnation_min);
         let settings = &start.settings;
         let voters = Voters::majority((1..=settings.initial_members).map(NodeId)).unwrap();
 
         let mut config = Config::new(NodeId(start.id.0), voters);
-        config.joins = start.id.0 > settings.initial_members;
         config.applied = Index(start.applied);
         config.proposal_bytes_max = PROPOSAL_BYTES_MAX;
         config.snapshot_part_bytes_max = CHUNK_BYTES;
@@ -30,20 +32,18 @@ impl Adapter for Log {
         Self::recover(config, image, seed, now).expect("the node must start")
     }
 
-    fn command(&mut self, now: Time, tag: Tag, request: Request) -> Option<Command> {
+    fn command(&self, request: Request) -> Option<Command> {
         match request {
+            Request::NewCluster => Some(Command::NewCluster),
             Request::Write(list) => Some(Command::ProposeAll(list.into_iter().map(Into::into).collect())),
             Request::Read => Some(Command::Read),
             Request::Compact { upto, state } => {
-                let parts = state.chunks(CHUNK_BYTES).map(|chunk| chunk.to_vec().into()).collect();
-                Some(Command::Compact { upto: Index(upto), parts })
+                Some(Command::Compact { upto: Index(upto), state: state.into() })
             }
             Request::Change { id, to } => {
                 let ids = self.summary().voters_after(id, to);
                 let voters = Voters::majority(ids.iter().map(|id| NodeId(id.0))).ok()?;
-                // A change that is rejected here has no outcome, so its client times out.
-                let _ = self.change_voters_when_ready(now, tag, voters);
-                None
+                Some(Command::ChangeVoters(voters))
             }
             Request::Transfer(_) => unreachable!("the Paxos log has no leadership transfer"),
         }
@@ -58,6 +58,7 @@ impl Adapter for Log {
             Event::Restore { snapshot } => {
                 Report::Restore { upto: snapshot.last.index.0, state: snapshot.parts().concat() }
             }
+            Event::SnapshotNeeded { upto } => Report::SnapshotNeeded { upto: upto.0 },
             Event::Refused { tag, .. } => Report::Rejected(lab::Tag(tag.0)),
             Event::Unknown { tag } => Report::Unknown(lab::Tag(tag.0)),
             other => Report::Succeeded(lab::Tag(other.tag()?.0)),
@@ -74,9 +75,5 @@ impl Adapter for Log {
             invalid_messages: status.counters.nonsense,
             ..Status::default()
         }
-    }
-
-    fn snapshot_due(&self) -> Option<u64> {
-        self.should_compact().then(|| self.status().delivered.0)
     }
 }
