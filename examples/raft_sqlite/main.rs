@@ -23,6 +23,7 @@ mod directory;
 #[path = "../../raft/examples/driver/mod.rs"]
 mod driver;
 mod node;
+#[path = "../../raft/examples/database/recipe.rs"]
 pub(crate) mod recipe;
 pub(crate) mod tcp;
 pub(crate) mod transfer;
@@ -31,7 +32,7 @@ use std::collections::BTreeMap;
 use std::net::{SocketAddr, TcpListener};
 use std::{env, path::PathBuf, process::ExitCode, str::FromStr, sync::mpsc, time::Duration};
 
-use quorate_raft::node::{Builder, Command, Image, NodeId, Seed, Time};
+use quorate_raft::{Builder, Command, Image, NodeId, Seed, Time};
 
 use self::database::Database;
 use self::driver::{Driver, LockedPath};

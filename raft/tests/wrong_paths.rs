@@ -2,12 +2,13 @@
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 use quorate_raft::{
-    Body, Durable as _, Envelope, Image, Lab, LogId, NodeId, Refusal, Seed, Snapshot, Stage, Waiting,
-    node::{Change, Command, Event, RaftNode},
+    Body, Change, Command, Durable as _, Envelope, Event, Image, Lab, LogId, NodeId, RaftNode, Refusal, Seed,
+    Snapshot, Stage, Waiting,
 };
+use quorate_subjects::raft::started_lab;
 
 use crate::node::{
-    A, B, C, D, MILLI, SECOND, add, builder, cluster, create, listing, node, outcome, proposals, rejection,
+    A, B, C, D, MILLI, SECOND, add, builder, cluster, listing, node, outcome, proposals, rejection,
     remove_and_add, swap_disk, upgraded_cluster, wipe, writes,
 };
 
@@ -118,11 +119,7 @@ fn a_second_process_does_not_displace_a_running_member() {
 #[test]
 pub(crate) fn a_node_with_the_wal_of_another_cluster_serves_no_read() {
     let [mut production, staging] = [(1, "production"), (2, "staging")].map(|(seed, data)| {
-        let mut lab = Lab::with_seed(seed);
-        for id in [A, B, C] {
-            lab.start(id, builder(id)).unwrap();
-        }
-        create(&mut lab, &[A, B, C]);
+        let mut lab = started_lab(seed, &[A, B, C], builder);
         lab.submit(A, Command::Campaign);
         assert!(writes(&mut lab, A, data));
         lab
@@ -214,7 +211,7 @@ pub(crate) fn a_request_that_a_live_cluster_has_refuted_creates_nothing_later() 
     assert_eq!(node(&lab, C).waiting(), Some(Waiting::NewCluster));
 }
 
-/// Peers of 0.1.13 respond to no `Hello`, so only their heartbeats refute the request.
+/// No `Hello` arrives, so only the heartbeats refute the request.
 #[test]
 fn a_heartbeat_withdraws_a_request_on_disk() {
     let mut lab = upgraded_cluster(|builder| builder);
