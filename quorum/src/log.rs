@@ -18,6 +18,7 @@ pub mod identity;
 pub mod inflight;
 pub mod repair;
 pub mod retention;
+pub mod settings;
 pub mod snapshot;
 pub mod store;
 pub mod timeout;
