@@ -160,26 +160,6 @@ impl Log {
         admits
     }
 
-    /// Whether the sender may have wrongly guessed this node's WAL. A WAL with the id zero asks for no identity, so it
-    /// addresses a joining node or a contact under the id zero.
-    fn is_guess(&self, envelope: &Envelope, body: &Body) -> bool {
-        let is_for_any_node = matches!(
-            body,
-            Body::Probe { .. } | Body::Fetch { .. } | Body::FetchWithRanges { .. } | Body::Fetched { .. }
-        );
-        is_for_any_node && *envelope == Envelope::ZERO && self.has_wal_id()
-    }
-
-    /// Drops the message, and tells a requester which WAL to ask. A guess does not show that this node had another WAL.
-    fn on_guess(&mut self, now: Time, from: NodeId, body: &Body, out: &mut OutboxOf<Self>) {
-        self.counters.strangers += 1;
-        self.admission.note_sender(now, from, &Envelope::ZERO, Standing::Unknown);
-        self.record_identity(now, out);
-        if !matches!(body, Body::Fetched { .. }) {
-            self.report_identity(from, out);
-        }
-    }
-
     #[cold]
     pub(crate) fn on_hello(&mut self, now: Time, from: NodeId, hello: Hello, out: &mut OutboxOf<Self>) {
         self.admission.on_hello(now, from, hello);

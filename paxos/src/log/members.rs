@@ -31,7 +31,7 @@ impl Members {
         Ok(Self { voters, wals: peers.iter().map(|peer| peer.wal).collect() })
     }
 
-    /// Voters that 0.1.13 or an earlier release has stored: each of their WALs has the id zero.
+    /// Voters whose WALs all have the id zero, such as those that a release before 0.2 has stored.
     pub fn without_wal_ids(voters: Voters) -> Self {
         Self::with(voters, |_| WalId::ZERO)
     }

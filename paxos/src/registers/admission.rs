@@ -38,7 +38,7 @@ impl Registers {
         Some(if needs_change { Waiting::Excluded } else { waiting })
     }
 
-    /// The WAL that counts for a voter. The identity of a cluster that 0.1.13 has created lists none.
+    /// The WAL that counts for a voter. In a cluster with the id zero, the identity lists none.
     pub(crate) fn wal_of(&self, voter: NodeId) -> WalId {
         let mut initial = self.identity().initial.iter();
         initial.find(|member| member.node == voter).map_or(WalId::ZERO, |member| member.wal)

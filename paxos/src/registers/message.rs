@@ -39,7 +39,7 @@ pub enum Body {
     Request(Request),
     /// From an acceptor to a proposer. Echoes the number of the request, because it may arrive late.
     Answer(Answer),
-    /// The identity of the sender's WAL, for a node whose WAL it does not know. Its message has no key and no envelope.
+    /// The identity of the sender's WAL, for a node whose WAL it does not know. Its message has no key, and an envelope of zeros.
     Hello(Hello),
 }
 

@@ -44,7 +44,7 @@ pub enum Record {
 /// The state that results from replaying a WAL's records, from which a node recovers.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Image {
-    /// The id of this WAL, and its cluster. `None` if the WAL is empty, or 0.1.13 or an earlier release has begun it.
+    /// The id of this WAL, and its cluster. `None` if the WAL is empty, or has the id zero.
     pub identity: Option<Identity>,
     /// How many times the node has started.
     pub incarnation: u64,

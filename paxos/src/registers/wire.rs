@@ -1,4 +1,4 @@
-//! The encoding of 0.1.13, which has no envelopes. A message with the envelope zero is encoded without it.
+//! The encoding of a message. It always has its envelope, but a peer of 0.2.0 omits an envelope of zeros.
 
 use bytes::Bytes;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
@@ -16,8 +16,7 @@ struct Encoded<K, B> {
 
 impl Serialize for Message {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let envelope = if self.envelope == Envelope::ZERO { None } else { Some(self.envelope) };
-        let body = Addressed { envelope, body: &self.body };
+        let body = Addressed { envelope: Some(self.envelope), body: &self.body };
         Encoded { voters: self.voters, key: &self.key, body }.serialize(serializer)
     }
 }

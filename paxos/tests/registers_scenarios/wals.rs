@@ -180,7 +180,7 @@ pub(crate) fn the_wal_of_another_node_is_rejected() {
 }
 
 #[test]
-pub(crate) fn a_cluster_of_the_last_release_keeps_its_bytes_and_shuts_out_an_empty_wal() {
+pub(crate) fn a_cluster_with_the_id_zero_records_no_identity_and_shuts_out_an_empty_wal() {
     let mut lab = Lab::<Registers>::new();
     for id in IDS {
         lab.replace_disk(id, Image { incarnation: 1, voters: config(id).voters_hash(), ..Image::default() });

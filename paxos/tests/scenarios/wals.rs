@@ -5,8 +5,11 @@ use std::{cell::RefCell, collections::BTreeSet, rc::Rc};
 
 use quorate_machine::{Durable, Effect, NodeId, Seed, Stepper, Time};
 use quorate_paxos::{
-    identity::{Stage, WalId},
-    log::{Body, Command, Config, Event, Image, Index, Log, LogId, Message, RecoverError, Refusal, Waiting},
+    identity::{Envelope, Stage, WalId},
+    log::{
+        Body, Command, Config, Event, Image, Index, Log, LogId, Message, RecoverError, Refusal, Status,
+        Waiting,
+    },
 };
 
 use super::{
@@ -151,6 +154,22 @@ pub fn an_addition_to_an_upgraded_cluster_is_no_replacement() {
         assert_ne!(lab.log(id(4)).waiting(), Some(Waiting::Replacement));
     }
     assert!(lab.log(id(4)).voters().contains(id(4)));
+}
+
+/// Node 1 stands for a peer of 0.2.0, which addresses a node that it adds, or a contact, under the id zero.
+#[test]
+pub fn a_wrong_guess_of_the_id_zero_gets_the_identity_and_is_no_replacement() {
+    for body in [Body::Probe { target: Index::ZERO }, Body::Fetch { after: Index::ZERO, held: None }] {
+        let mut lab = Lab::empty();
+        lab.start_all(&[2], &[1, 2], |_| {});
+        lab.allow(|_, _, _| false);
+        lab.pass(ELECTION);
+
+        let Status { epoch, ballot, committed, .. } = lab.status(id(2));
+        lab.net.send(id(1), id(2), Message { envelope: Envelope::ZERO, epoch, ballot, committed, body });
+        lab.intercept(2, 1, |body| matches!(body, Body::Hello(hello) if !hello.is_request));
+        assert_eq!(lab.log(id(2)).waiting(), Some(Waiting::Addition));
+    }
 }
 
 #[test]
@@ -412,7 +431,7 @@ pub fn the_wal_of_another_node_is_rejected() {
     assert!(matches!(error, Some(RecoverError::OtherNode { found: NodeId(2), .. })), "{error:?}");
 }
 
-/// Without its identity, the node would run as a WAL of 0.1.13 that no epoch names.
+/// Without its identity, the node would run as a WAL with the id zero, which no epoch names.
 #[test]
 pub fn tables_that_omit_the_identity_are_rejected() {
     for compacts in [false, true] {
@@ -448,7 +467,7 @@ pub fn a_replaced_wal_with_the_id_zero_starts_again() {
     assert_eq!(lab.log(id(3)).waiting(), Some(Waiting::Replacement));
 }
 
-/// A WAL with any other record, but without an identity, would pass for one of 0.1.13.
+/// A WAL with any other record, but without an identity, would pass for one with the id zero.
 #[test]
 pub fn no_prefix_of_a_new_wal_has_the_id_zero() {
     let recover =

@@ -365,7 +365,8 @@ impl Admission {
         Some(self.identity.clone())
     }
 
-    /// Makes an [unrecorded](Identity::unrecorded) identity need a record, so that 0.1.13 no longer opens the WAL.
+    /// Makes an [unrecorded](Identity::unrecorded) identity need a record. Tables that drop a WAL's identity can then
+    /// be told from a WAL with the id zero.
     pub const fn require_record(&mut self) {
         if !self.is_recorded {
             self.has_changed = true;

@@ -17,12 +17,12 @@ pub struct Envelope {
 }
 
 impl Envelope {
-    /// The envelope between two WALs that 0.1.13 or an earlier release has begun.
+    /// The envelope between two WALs with the id zero.
     pub const ZERO: Self = Self { cluster: ClusterId::ZERO, from: WalId::ZERO, to: WalId::ZERO };
 }
 
-/// A body without an envelope is encoded as itself. With one, it is wrapped in a further variant of its own enum,
-/// which 0.1.13 cannot decode.
+/// A body with its envelope is encoded as a further variant of the body's own enum. A peer of 0.2.0 can also send the
+/// body alone, which stands for an envelope of zeros.
 #[cfg(feature = "serde")]
 mod encoding {
     use alloc::{string::String, vec::Vec};
@@ -47,7 +47,7 @@ mod encoding {
     /// The encoded form of a message's body, which is an enum, together with its envelope.
     #[derive(Debug)]
     pub struct Addressed<B> {
-        /// `None` for the encoding of 0.1.13.
+        /// `None` if a peer of 0.2.0 has omitted it.
         pub envelope: Option<Envelope>,
         /// The body.
         pub body: B,

@@ -60,12 +60,12 @@ const WAL: u64 = 0x0077_616c;
 const CLUSTER: u64 = 0x0063_6c75_7374_6572;
 
 impl WalId {
-    /// The id of every WAL that 0.1.13 or an earlier release has begun.
+    /// The id of every WAL that was begun without an identity, as in releases before 0.2.
     pub const ZERO: Self = Self(0);
 }
 
 impl ClusterId {
-    /// The id of every cluster that 0.1.13 or an earlier release has created.
+    /// The id of every cluster that was created from WALs with the id zero.
     pub const ZERO: Self = Self(0);
 
     /// The id of the cluster with these initial members, which are sorted.
