@@ -15,7 +15,7 @@ use quorate_paxos::{
     registers,
     synod::Ballot,
 };
-use quorate_subjects::paxos::log::{founded_lab, unnamed};
+use quorate_subjects::paxos::log::{started_lab, unnamed};
 
 const SECOND: Duration = Duration::from_secs(1);
 const IDS: [NodeId; 3] = [NodeId(1), NodeId(2), NodeId(3)];
@@ -34,11 +34,8 @@ fn progress(lab: &Lab<Log>, leader: NodeId, id: NodeId) -> Progress {
 
 #[test]
 fn progress_follows_a_node_from_unreachable_over_a_snapshot_to_caught_up() {
-    let mut lab = founded_lab(&IDS);
+    let mut lab = started_lab([IDS[0], IDS[1]].map(config));
     let late = IDS[2];
-    for id in &IDS[..2] {
-        lab.start(*id, config(*id)).unwrap();
-    }
     lab.submit(IDS[0], Command::Propose("a".into()));
     lab.run(2 * SECOND);
     let leader = leader_of(&lab, &IDS).unwrap();
@@ -82,7 +79,7 @@ fn no_encoded_message_or_record_exceeds_the_limit() {
     let config = |id| Config { voters: voters.clone(), ..config(id) }.with_max_message_bytes(LIMIT);
     let up = &ids[..33];
     let late = ids[33];
-    let mut lab = founded_lab(voters.ids());
+    let mut lab = started_lab(up.iter().copied().map(config));
     let largest = Rc::new(Cell::new(0));
     let measured = largest.clone();
     lab.lose(move |_, _, message| {
@@ -91,9 +88,6 @@ fn no_encoded_message_or_record_exceeds_the_limit() {
         measured.set(measured.get().max(encoded));
         false
     });
-    for id in up {
-        lab.start(*id, config(*id)).unwrap();
-    }
     lab.run(SECOND);
     lab.submit(up[0], Command::ChangeVoters(voters.clone()));
     lab.run(SECOND);
@@ -140,11 +134,10 @@ fn an_election_timeout_raises_the_other_timeouts_and_suits_a_long_link() {
     assert!(config(IDS[0]).with_election_timeout(Duration::ZERO).validate().is_err());
 
     // With the default timeouts for the disk and for commands, this write would fail.
-    let mut lab = founded_lab(&IDS);
+    let mut lab = started_lab(IDS.map(|id| config(id).with_election_timeout(20 * SECOND)));
     lab.delay(|_, _, _| SECOND);
     for id in IDS {
         lab.delay_disk(id, 2 * SECOND);
-        lab.start(id, config(id).with_election_timeout(20 * SECOND)).unwrap();
     }
     let write = lab.submit(IDS[0], Command::Propose("a".into()));
     lab.run(200 * SECOND);

@@ -12,7 +12,7 @@ use quorate_paxos::{
     },
     synod::Ballot,
 };
-use quorate_subjects::paxos::log::{founded_lab, image_of_last_release, unnamed};
+use quorate_subjects::paxos::log::{image_of_last_release, started_lab, unnamed};
 
 const SECOND: Duration = Duration::from_secs(1);
 const IDS: [NodeId; 3] = [NodeId(1), NodeId(2), NodeId(3)];
@@ -23,10 +23,7 @@ fn config(id: NodeId, log_bytes_max: usize) -> Config {
 
 /// A cluster with one committed entry, its leader, and the followers.
 fn cluster() -> (Lab<Log>, NodeId, Vec<NodeId>) {
-    let mut lab = founded_lab(&IDS);
-    for id in IDS {
-        lab.start(id, config(id, 1_000_000)).unwrap();
-    }
+    let mut lab = started_lab(IDS.map(|id| config(id, 1_000_000)));
     lab.submit(IDS[0], Command::Propose("x".into()));
     lab.run(2 * SECOND);
 
@@ -125,10 +122,8 @@ pub(crate) fn a_follower_that_restarts_with_a_full_log_catches_up() {
     let [leader, small, _] = IDS;
     let voters = Voters::majority(IDS).unwrap();
     let small_config = Config { log_bytes_max: 2 << 20, ..Config::new(small, voters.clone()) };
-    let mut lab = founded_lab(&IDS);
+    let mut lab = started_lab([Config::new(leader, voters), small_config.clone()]);
     lab.lose(move |from, _, message| from == small && message.body == Body::PreVote);
-    lab.start(leader, Config::new(leader, voters)).unwrap();
-    lab.start(small, small_config.clone()).unwrap();
     lab.run(2 * SECOND);
 
     for _ in 0..60 {
@@ -160,11 +155,8 @@ pub(crate) fn a_follower_that_restarts_with_a_full_log_catches_up() {
 pub(crate) fn a_full_follower_that_has_missed_a_membership_change_catches_up() {
     let [leader, small, _] = IDS;
     let voters = Voters::majority(IDS).unwrap();
-    let mut lab = founded_lab(&IDS);
+    let mut lab = started_lab(IDS.map(|id| Config::new(id, voters.clone())));
     lab.lose(move |from, _, message| from != leader && message.body == Body::PreVote);
-    for id in IDS {
-        lab.start(id, Config::new(id, voters.clone())).unwrap();
-    }
     lab.run(2 * SECOND);
 
     lab.submit(leader, Command::ProposeAll(vec![vec![7; 1_000].into(); 30]));
@@ -189,10 +181,8 @@ pub(crate) fn a_full_follower_acknowledges_its_entries_again_after_a_restart() {
     let [leader, small, _] = IDS;
     let voters = Voters::majority(IDS).unwrap();
     let small_config = Config { log_bytes_max: 10_000, ..Config::new(small, voters.clone()) };
-    let mut lab = founded_lab(&IDS);
+    let mut lab = started_lab([Config::new(leader, voters), small_config.clone()]);
     lab.lose(move |from, _, message| from == small && message.body == Body::PreVote);
-    lab.start(leader, Config::new(leader, voters)).unwrap();
-    lab.start(small, small_config.clone()).unwrap();
     lab.run(2 * SECOND);
 
     lab.lose(move |from, _, _| from == small);
@@ -326,8 +316,7 @@ fn settings_and_the_start_of_a_log_are_accepted_up_to_their_limits() {
 #[test]
 fn proposals_are_accepted_up_to_their_limits() {
     let accepts = |config: Config, commands: Vec<Command>| {
-        let mut lab = founded_lab(&IDS[..1]);
-        lab.start(IDS[0], config).unwrap();
+        let mut lab = started_lab([config]);
         lab.run(SECOND);
         for command in commands {
             lab.submit(IDS[0], command);

@@ -6,13 +6,13 @@ use bytes::Bytes;
 use quorate_machine::{Chance, Lab, NodeId, Tag};
 use quorate_paxos::{
     Voters,
-    registers::{Command, Config, Event, Image, Registers},
+    registers::{Command, Config, Event, Registers},
 };
 use quorate_sim::overload::{
     Cluster, Ended, IDS, Limits, Scenario, Transport, Workload, assert_recovers, mean_latency_with_loss,
     scenarios,
 };
-use quorate_subjects::paxos::identities::founded;
+use quorate_subjects::paxos::registers::founded_image;
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -26,7 +26,7 @@ impl Workload for Swaps {
     fn start(&mut self, lab: &mut Lab<Registers>, id: NodeId) {
         let voters = Voters::majority(IDS).expect("three voters");
         if lab.disk(id).is_none_or(|disk| disk.identity.is_none()) {
-            lab.replace_disk(id, Image { identity: founded(id, &IDS), ..Image::default() });
+            lab.replace_disk(id, founded_image(id, &IDS));
         }
         lab.start(id, Config::new(id, voters)).expect("the defaults are valid");
     }

@@ -26,12 +26,7 @@ use quorate_paxos::{
     synod::Ballot,
 };
 use quorate_quorum::Voters;
-use quorate_subjects::paxos::identities;
-
-/// The disk of a node in a cluster that has just been created.
-fn founded(config: &Config) -> Image {
-    Image { identity: identities::founded(config.id, config.voters.ids()), ..Image::default() }
-}
+use quorate_subjects::paxos::registers::started_lab;
 
 /// A cluster whose messages arrive only when a test says so.
 struct Lab {
@@ -48,17 +43,18 @@ impl Lab {
     }
 
     fn with(nodes: u64, change: fn(&mut Config)) -> Self {
-        let net = quorate_machine::Lab::new();
-        let configs = BTreeMap::new();
+        let mut configs = BTreeMap::new();
+        for id in 1..=nodes {
+            change(configs.entry(id).or_insert(Config::new(NodeId(id), voters(1..=nodes))));
+        }
+
+        let net = started_lab(configs.values().cloned());
         let mut lab = Self { net, configs, in_flight: vec![], events: vec![] };
         lab.net.lose(|_, _, _| true);
         for id in 1..=nodes {
-            let mut config = Config::new(NodeId(id), voters(1..=nodes));
-            change(&mut config);
-            lab.net.replace_disk(config.id, founded(&config));
-            lab.configs.insert(id, config);
-            lab.restart(id);
+            lab.net.delay_disk(NodeId(id), Duration::ZERO);
         }
+        lab.work(Duration::ZERO);
         lab
     }
 

@@ -4,7 +4,7 @@
 use core::time::Duration;
 
 use quorate_paxos::log::{Command, Config, Event, Index, Lab, Log, NodeId, Refusal, Voters};
-use quorate_subjects::paxos::log::founded_lab;
+use quorate_subjects::paxos::log::started_lab;
 
 const SECOND: Duration = Duration::from_secs(1);
 const IDS: [NodeId; 3] = [NodeId(1), NodeId(2), NodeId(3)];
@@ -23,10 +23,7 @@ fn config(id: NodeId) -> Config {
 fn a_state_of_any_size_reaches_a_restarted_node_and_a_late_one() {
     for length in [0, 1, CHUNK_BYTES, CHUNK_BYTES + 1, 10 * CHUNK_BYTES] {
         let state: Vec<u8> = (0..).take(length).collect();
-        let mut lab = founded_lab(&IDS);
-        for id in &IDS[..2] {
-            lab.start(*id, config(*id)).unwrap();
-        }
+        let mut lab = started_lab([NODE, IDS[1]].map(config));
         lab.submit(NODE, Command::ProposeAll(vec!["a".into(), "b".into()]));
         lab.run(2 * SECOND);
 
@@ -57,8 +54,7 @@ fn alone_config() -> Config {
 
 /// A single node. A snapshot is due after 19 proposals of 10 kB.
 fn alone() -> Lab<Log> {
-    let mut lab = founded_lab(&[NODE]);
-    lab.start(NODE, alone_config()).unwrap();
+    let mut lab = started_lab([alone_config()]);
     lab.run(SECOND);
     lab
 }

@@ -8,8 +8,9 @@ use quorate_paxos::{
     synod::Ballot,
 };
 use quorate_sim::harness;
+use quorate_subjects::paxos::registers::founded_image;
 
-use super::{Lab, ballot, founded, key, prepared, read, swap, text};
+use super::{Lab, ballot, key, prepared, read, swap, text};
 
 /// A crash loses what is not on disk, including that a ballot was used. The next incarnation must not reuse
 /// it.
@@ -29,7 +30,7 @@ pub(crate) fn a_restarted_node_uses_new_ballots() {
 #[test]
 pub(crate) fn a_node_with_a_hung_disk_sends_no_requests() {
     let mut lab = Lab::new(3);
-    lab.net.replace_disk(NodeId(1), founded(&lab.configs[&1]));
+    lab.net.replace_disk(NodeId(1), founded_image(NodeId(1), lab.configs[&1].voters.ids()));
     lab.stop_disk(1);
     lab.net.start(NodeId(1), lab.configs[&1].clone()).expect("a valid configuration");
     let tags = [read(), swap(0, "x")].map(|command| lab.submit(1, command));

@@ -8,7 +8,6 @@ use quorate_paxos::{
     synod::Ballot,
 };
 use quorate_sim::harness::digest;
-use quorate_subjects::paxos::log::founded_lab;
 
 use super::{
     lab::{ELECTION, Lab, id, others, voters},
@@ -91,7 +90,7 @@ pub fn a_node_in_a_crash_loop_does_not_keep_winning_with_a_fixed_seed() {
             })
             .expect("a valid node");
         };
-        let mut net = founded_lab(&[1, 2, 3].map(id));
+        let mut net = Lab::new(3).net;
         for node in [1, 2, 3].map(id) {
             start(&mut net, node);
         }

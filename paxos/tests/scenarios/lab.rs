@@ -10,7 +10,7 @@ use quorate_paxos::{
     log::{Body, Command, Config, Event, Log, Message, Role, Status},
 };
 use quorate_quorum::Voters;
-use quorate_subjects::paxos::log::{founded_image, image_of_last_release};
+use quorate_subjects::paxos::log::{image_of_last_release, started_lab};
 
 pub(super) const ELECTION: Duration = Duration::from_millis(300);
 
@@ -18,7 +18,7 @@ pub(super) struct Lab {
     pub(super) net: quorate_machine::Lab<Log>,
     configs: BTreeMap<NodeId, Config>,
     events: BTreeMap<NodeId, Vec<Event>>,
-    /// Whether 0.1.13 has begun all WALs, so that messages need no envelopes.
+    /// Whether all WALs have the id zero, so that all messages have the same envelope.
     is_upgraded: bool,
 }
 
@@ -58,13 +58,13 @@ impl Lab {
     pub(super) fn with(ids: &[u64], voting: &[u64], adjust: impl Fn(&mut Config)) -> Self {
         let mut lab = Self::empty();
         for id in ids.iter().copied().map(NodeId) {
-            lab.net.replace_disk(id, founded_image(id, voters(voting).ids()));
+            adjust(lab.configs.entry(id).or_insert(Config::new(id, voters(voting))));
         }
-        lab.start_all(ids, voting, adjust);
+        lab.net = started_lab(lab.configs.values().cloned());
         lab
     }
 
-    /// The same, if 0.1.13 has begun all WALs, even those of nodes that join later.
+    /// The same, if all WALs have the id zero, even those of nodes that join later.
     pub(super) fn upgraded(ids: &[u64], voting: &[u64], adjust: impl Fn(&mut Config)) -> Self {
         let mut lab = Self { is_upgraded: true, ..Self::empty() };
         for id in ids.iter().copied().map(NodeId) {

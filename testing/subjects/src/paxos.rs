@@ -2,7 +2,7 @@
 
 #[cfg(feature = "paxos")]
 mod envelopes;
-pub mod identities;
+mod identities;
 pub mod log;
 #[cfg(feature = "paxos")]
 pub mod registers;

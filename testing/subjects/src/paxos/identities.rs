@@ -7,7 +7,7 @@ use quorate_paxos::identity::{ClusterId, Hello, Identity, Peer, Stage, WalId};
 pub(crate) const SHARED_WAL: WalId = WalId(7);
 
 /// The identity of node `id` in a cluster that these nodes have just created. `None` for any other node.
-pub fn founded(id: NodeId, initial: &[NodeId]) -> Option<Identity> {
+pub(crate) fn founded(id: NodeId, initial: &[NodeId]) -> Option<Identity> {
     founded_with(id, initial, |node| WalId(node.0 ^ 0x100))
 }
 

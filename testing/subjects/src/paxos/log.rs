@@ -130,27 +130,37 @@ pub fn founded_image(id: NodeId, initial: &[NodeId]) -> Image {
     Image { identity: founded(id, initial), ..Image::default() }
 }
 
-/// A lab in which these nodes have just created their cluster, and are all down.
-pub fn founded_lab(initial: &[NodeId]) -> Lab<Log> {
+/// A lab that runs these nodes, in a cluster that their voters have just created. No time has passed in it. A voter
+/// without a configuration is down, and a node that is no voter has an empty disk.
+///
+/// # Panics
+/// If a configuration is invalid.
+pub fn started_lab(configs: impl IntoIterator<Item = Config>) -> Lab<Log> {
     let mut lab = Lab::new();
-    for &id in initial {
-        lab.replace_disk(id, founded_image(id, initial));
+    for config in configs {
+        let initial = config.voters.ids();
+        for &id in initial {
+            if lab.disk(id).is_none() {
+                lab.replace_disk(id, founded_image(id, initial));
+            }
+        }
+        lab.start(config.id, config).expect("a valid configuration");
     }
     lab
 }
 
-/// The disk of a node that 0.1.13 has started once. Its WAL and its cluster have the id zero.
+/// The disk of a node that a release before 0.2 has started once. Its WAL and its cluster have the id zero.
 pub fn image_of_last_release() -> Image {
     Image { incarnation: 1, ..Image::default() }
 }
 
-/// These voters, with the WAL ids of the last release.
+/// These voters, each with the WAL id zero.
 pub fn unnamed(voters: Voters) -> std::sync::Arc<Members> {
     Members::without_wal_ids(voters).into()
 }
 
 impl Protocol for Cluster {
-    /// In a third of the plans, the last release has created the cluster. Node 5 then still joins with an empty WAL.
+    /// In a third of the plans, the cluster has the id zero. Node 5 then still joins with an empty WAL.
     fn first_image(&self, id: NodeId, plan: &Plan) -> Image {
         let initial = self.first_voters(plan);
         let is_upgraded = Rng::new(plan.seed).fork(streams::WALS).below(3) == 0;

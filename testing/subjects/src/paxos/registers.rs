@@ -13,7 +13,7 @@ use bytes::Bytes;
 use litemap::LiteMap;
 use quickcheck::{Arbitrary, Gen};
 use quorate_consistency::spec::Spec;
-use quorate_machine::{Effect, NodeId, Rng, Tag};
+use quorate_machine::{Effect, Lab, NodeId, Rng, Tag};
 use quorate_paxos::{
     identity::Envelope,
     registers::{
@@ -35,7 +35,7 @@ use super::{
     envelopes::{
         SAMPLE_ENVELOPE, SAMPLE_HELLO, envelope_for, random_envelope, random_hello, sample_identity,
     },
-    identities::{SHARED_WAL, founded_with, is_on_disk},
+    identities::{SHARED_WAL, founded, founded_with, is_on_disk},
 };
 use crate::{
     observe::events,
@@ -50,6 +50,24 @@ pub struct Cluster;
 
 const KEYS: u64 = 2;
 const OUTCOME_TIMEOUT: Duration = Duration::from_millis(1_500);
+
+/// The disk of node `id` in a cluster that these nodes have just created.
+pub fn founded_image(id: NodeId, initial: &[NodeId]) -> Image {
+    Image { identity: founded(id, initial), ..Image::default() }
+}
+
+/// A lab that runs these nodes, which are all the voters of a cluster that they have just created. No time has passed in it.
+///
+/// # Panics
+/// If a configuration is invalid.
+pub fn started_lab(configs: impl IntoIterator<Item = Config>) -> Lab<Registers> {
+    let mut lab = Lab::new();
+    for config in configs {
+        lab.replace_disk(config.id, founded_image(config.id, config.voters.ids()));
+        lab.start(config.id, config).expect("a valid configuration");
+    }
+    lab
+}
 
 impl Subject for Cluster {
     type Machine = Registers;
