@@ -12,7 +12,7 @@ use quorate_paxos::{
     },
     synod::Ballot,
 };
-use quorate_subjects::paxos::log::{image_of_last_release, started_lab, unnamed};
+use quorate_subjects::paxos::log::{image_with_id_zero, started_lab, unnamed};
 
 const SECOND: Duration = Duration::from_secs(1);
 const IDS: [NodeId; 3] = [NodeId(1), NodeId(2), NodeId(3)];
@@ -205,8 +205,7 @@ pub(crate) fn a_full_follower_acknowledges_its_entries_again_after_a_restart() {
 #[test]
 fn a_snapshot_near_the_highest_index_is_ignored() {
     let mut node = Stepper::new(
-        Log::recover(config(IDS[0], 500), image_of_last_release(), Seed::from_parts(7, 0), Time::ZERO)
-            .unwrap(),
+        Log::recover(config(IDS[0], 500), image_with_id_zero(), Seed::from_parts(7, 0), Time::ZERO).unwrap(),
     );
     let last = LogId { ballot: Ballot { round: 1, node: IDS[1] }, index: Index::END.previous() };
     let epoch = Epoch { since: Index::ZERO, voters: unnamed(Voters::majority(IDS).unwrap()) };
@@ -253,9 +252,8 @@ pub(crate) fn a_full_follower_acknowledges_no_entries_without_a_vote() {
     let old = Ballot { round: 1, node: IDS[0] };
     let new = Ballot { round: 2, node: IDS[2] };
     let config = Config { log_bytes_max: 500, ..Config::new(IDS[1], Voters::majority(IDS).unwrap()) };
-    let mut node = Stepper::new(
-        Log::recover(config, image_of_last_release(), Seed::from_parts(7, 0), Time::ZERO).unwrap(),
-    );
+    let mut node =
+        Stepper::new(Log::recover(config, image_with_id_zero(), Seed::from_parts(7, 0), Time::ZERO).unwrap());
     assert_eq!(accept(&mut node, old, LogId::ZERO, 10, Index::ZERO), Index(10));
 
     // The next leader has found those ten entries, and adds one. Its heartbeat follows.

@@ -12,7 +12,7 @@ use quorate_paxos::{
     },
     synod::Ballot,
 };
-use quorate_subjects::paxos::log::{image_of_last_release, unnamed};
+use quorate_subjects::paxos::log::{image_with_id_zero, unnamed};
 
 use super::{
     lab::{ELECTION, Lab, both, id, voters},
@@ -137,7 +137,7 @@ pub fn a_snapshot_of_imported_entries_keeps_the_recorded_voters() {
 #[test]
 pub fn a_fetched_snapshot_of_imported_entries_keeps_the_recorded_voters() {
     let mut lab = cluster(&[2, 3], &stored(&[1, 2, 3]), &[1, 2, 3]);
-    lab.net.replace_disk(id(1), image_of_last_release());
+    lab.net.replace_disk(id(1), image_with_id_zero());
     start(&mut lab, 1, &[1, 2, 3]);
     lab.pass(5 * ELECTION);
     assert_eq!(lab.status(id(1)).snapshot, IMPORTED);
@@ -221,14 +221,14 @@ pub fn a_doubt_is_recorded_before_a_snapshot_that_arrives_before_the_start() {
     assert_eq!(*recover(image, &[1, 2, 3, 4, 5]).voters(), both(&[1, 2], &[1, 2, 3, 4, 5]));
 }
 
-/// With 0.1.13, the operator has started two nodes with the longer list. They and node 1 are a majority of it.
+/// With a release before 0.2, the operator has started two nodes with the longer list. They and node 1 are a majority of it.
 #[test]
 pub fn a_node_in_doubt_counts_for_no_node_that_only_its_configuration_names() {
     let mut lab = cluster(&[2, 3], &stored(&[1, 2, 3]), &[1, 2, 3]);
     lab.allow(|from, to, _| matches!(from, 2 | 3) == matches!(to, 2 | 3));
     lab.net.replace_disk(id(1), stored(&[1, 2, 3]));
-    lab.net.replace_disk(id(4), image_of_last_release());
-    lab.net.replace_disk(id(5), image_of_last_release());
+    lab.net.replace_disk(id(4), image_with_id_zero());
+    lab.net.replace_disk(id(5), image_with_id_zero());
     for node in [1, 4, 5] {
         start(&mut lab, node, &[1, 2, 3, 4, 5]);
     }
@@ -239,7 +239,7 @@ pub fn a_node_in_doubt_counts_for_no_node_that_only_its_configuration_names() {
     assert_eq!(outcome(&lab, id(4), read), Some("refused"));
 }
 
-/// Without imported entries, the WAL of a node that has promised stays as 0.1.13 writes it.
+/// Without imported entries, the WAL of a node that has promised records no finding.
 #[test]
 pub fn an_ordinary_wal_has_only_the_count_of_starts_in_its_incarnation() {
     let (mut lab, leader) = Lab::with_leader(3);
@@ -301,11 +301,11 @@ pub fn joining_nodes_that_a_leader_in_doubt_names_do_not_vote() {
 /// Node 1 fetches the entries from the other follower.
 #[test]
 pub fn the_recorded_voters_of_a_node_without_a_promise_survive_its_compaction() {
-    let mut lab = cluster(&[2, 3], &image_of_last_release(), &[1, 2, 3]);
+    let mut lab = cluster(&[2, 3], &image_with_id_zero(), &[1, 2, 3]);
     let leader = lab.elect().0;
     assert!(commits(&mut lab, leader));
     lab.allow(move |from, to, _| (from, to) != (leader, 1) && (from, to) != (1, leader));
-    lab.net.replace_disk(id(1), image_of_last_release());
+    lab.net.replace_disk(id(1), image_with_id_zero());
     start(&mut lab, 1, &[1, 2, 3]);
     lab.pass(10 * ELECTION);
     lab.compact(id(1), "state");

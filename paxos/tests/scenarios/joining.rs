@@ -6,7 +6,7 @@ use quorate_paxos::{
     log::{Body, Chunk, Command, Epoch, Index, Log, LogId, Message, Record, Role},
     synod::Ballot,
 };
-use quorate_subjects::paxos::log::{image_of_last_release, unnamed};
+use quorate_subjects::paxos::log::{image_with_id_zero, unnamed};
 
 use super::{
     lab::{ELECTION, Lab, both, id, others, voters},
@@ -152,7 +152,7 @@ pub fn contacts_confirm_no_read() {
 #[test]
 pub fn an_interrupted_snapshot_does_not_corrupt_the_wal() {
     let mut lab = Lab::new(1);
-    let mut image = image_of_last_release();
+    let mut image = image_with_id_zero();
     Log::absorb(&mut image, Record::Part { part: 0, bytes: "a".into() }).expect("the first part");
     lab.net.replace_disk(id(1), image);
     lab.start(id(1));

@@ -10,7 +10,7 @@ use quorate_paxos::{
     log::{Body, Command, Config, Event, Log, Message, Role, Status},
 };
 use quorate_quorum::Voters;
-use quorate_subjects::paxos::log::{image_of_last_release, started_lab};
+use quorate_subjects::paxos::log::{image_with_id_zero, started_lab};
 
 pub(super) const ELECTION: Duration = Duration::from_millis(300);
 
@@ -68,7 +68,7 @@ impl Lab {
     pub(super) fn upgraded(ids: &[u64], voting: &[u64], adjust: impl Fn(&mut Config)) -> Self {
         let mut lab = Self { is_upgraded: true, ..Self::empty() };
         for id in ids.iter().copied().map(NodeId) {
-            lab.net.replace_disk(id, image_of_last_release());
+            lab.net.replace_disk(id, image_with_id_zero());
         }
         lab.start_all(ids, voting, adjust);
         lab
@@ -183,7 +183,7 @@ impl Lab {
     /// Starts a joining node with these contacts.
     pub(super) fn join(&mut self, id: NodeId, known: &[u64]) {
         if self.is_upgraded && !self.configs.contains_key(&id) {
-            self.net.replace_disk(id, image_of_last_release());
+            self.net.replace_disk(id, image_with_id_zero());
         }
         self.configs.insert(id, Config::new(id, voters(known)));
         self.start(id);

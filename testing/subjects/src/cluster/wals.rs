@@ -18,7 +18,7 @@ use quorate_sim::{
 
 use super::{
     Command, Event, Identity, Image, Log, Message, Peer, Role, Service, Setup, Stage, Waiting, WalId,
-    changing, has_quorum, image_of_last_release, invariants, is_settled_member, is_vote, mark, repair,
+    changing, has_quorum, image_with_id_zero, invariants, is_settled_member, is_vote, mark, repair,
 };
 use crate::{
     plans::{ELECTION_TIMEOUT, HEARTBEAT, allow_for_narrow_links, churn},
@@ -204,7 +204,7 @@ impl Subject for Cluster {
     }
 
     fn first_image(&self, node: NodeId, plan: &Plan) -> Image {
-        if Scene::of(plan).begins_upgraded(node) { image_of_last_release() } else { Image::default() }
+        if Scene::of(plan).begins_upgraded(node) { image_with_id_zero() } else { Image::default() }
     }
 
     fn id_of(&self, node: NodeId, plan: &Plan) -> NodeId {

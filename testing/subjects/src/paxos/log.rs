@@ -150,7 +150,7 @@ pub fn started_lab(configs: impl IntoIterator<Item = Config>) -> Lab<Log> {
 }
 
 /// The disk of a node that a release before 0.2 has started once. Its WAL and its cluster have the id zero.
-pub fn image_of_last_release() -> Image {
+pub fn image_with_id_zero() -> Image {
     Image { incarnation: 1, ..Image::default() }
 }
 
@@ -165,7 +165,7 @@ impl Protocol for Cluster {
         let initial = self.first_voters(plan);
         let is_upgraded = Rng::new(plan.seed).fork(streams::WALS).below(3) == 0;
         if is_upgraded && (initial.contains(id) || id != NodeId(5)) {
-            image_of_last_release()
+            image_with_id_zero()
         } else if self.changes_voters {
             founded_image(id, initial.ids())
         } else {

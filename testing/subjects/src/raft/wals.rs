@@ -33,7 +33,7 @@ fn setup(id: NodeId, list: &[NodeId], plan: &Plan, applied: Index) -> Setup {
     Config { voters, ..members::config(id, plan, applied) }.into()
 }
 
-fn image_of_last_release() -> Image {
+fn image_with_id_zero() -> Image {
     Image { incarnation: 1, ..Image::default() }
 }
 

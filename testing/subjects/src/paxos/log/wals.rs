@@ -12,7 +12,7 @@ use quorate_quorum::Voters;
 use quorate_sim::{Invariant, Marks, Plan};
 
 pub use self::common::{Cluster, plan};
-use super::{Service, cluster::Protocol as _, image_of_last_release, next_voters, spec::Refinement};
+use super::{Service, cluster::Protocol as _, image_with_id_zero, next_voters, spec::Refinement};
 
 /// The subject whose clients only write and read.
 const fn fixed() -> super::Cluster {
