@@ -35,7 +35,6 @@
 #![doc = include_str!("../docs/registers.md")]
 
 mod acceptor;
-mod admission;
 mod attempt;
 mod command;
 mod config;
@@ -50,6 +49,7 @@ mod recover;
 mod state;
 mod status;
 mod step;
+mod wals;
 #[cfg(feature = "serde")]
 mod wire;
 
