@@ -1,13 +1,12 @@
 //! What the replicated logs of `quorate-raft` and `quorate-paxos` share: bookkeeping that neither paper
 //! describes. Elections, replication and commitment are in those crates. The registers of `quorate-paxos` also use
-//! `admission`, with its `identity`, `envelope` and `waiting`.
+//! `wal_admission`, with its `identity`, `envelope` and `waiting`.
 //!
 //! Not part of the public API: this module may change in any release.
 //!
 //! Both crates import it as `shared`, and their mutant builds copy this module under that name. So its files
 //! refer to each other through `super`, and to nothing else in this crate.
 
-pub mod admission;
 pub mod backlog;
 pub mod batch;
 pub mod capacity;
@@ -23,6 +22,7 @@ pub mod snapshot;
 pub mod store;
 pub mod timeout;
 pub mod waiting;
+pub mod wal_admission;
 
 use core::{fmt::Debug, hash::Hash};
 

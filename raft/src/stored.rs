@@ -21,7 +21,7 @@
 use crate::{
     id::{Index, LogId, Term},
     membership::{log::MembershipLog, members::Members},
-    shared::{admission::Admission, identity::WalId},
+    shared::{identity::WalId, wal_admission::Admission},
     state::{Out, RaftNode},
     storage::record::Image,
 };

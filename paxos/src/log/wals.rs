@@ -1,5 +1,5 @@
 //! A voter is a node with one particular write-ahead log (WAL). This file connects the log to the rules of
-//! [`crate::shared::admission`].
+//! [`crate::shared::wal_admission`].
 //!
 //! An empty WAL enters a cluster in one of three ways, and fetches nothing before. It creates the cluster with the other
 //! initial members, or the probe of a membership change is addressed to it, or it does not list itself and one of
@@ -18,10 +18,10 @@ use super::{
 };
 use crate::{
     shared::{
-        admission::{Hello, NoNewCluster, Standing},
         envelope::Envelope,
         identity::{Identity, Peer, Stage},
         waiting::Waiting,
+        wal_admission::{Hello, NoNewCluster, Standing},
     },
     synod::Ballot,
 };

@@ -1,7 +1,7 @@
 use bytes::Bytes;
 
 use crate::{
-    shared::{admission::Hello, envelope::Envelope},
+    shared::{envelope::Envelope, wal_admission::Hello},
     synod::{Ballot, Vote},
 };
 

@@ -1,5 +1,5 @@
 //! A voter is a node with one particular write-ahead log (WAL). This file connects the registers to the rules of
-//! [`crate::shared::admission`].
+//! [`crate::shared::wal_admission`].
 //!
 //! The voters never change, so only the WALs that have created the cluster ever count.
 
@@ -12,10 +12,10 @@ use super::{
     state::Registers,
 };
 use crate::shared::{
-    admission::{Hello, Standing},
     envelope::Envelope,
     identity::{Identity, Peer, Stage, WalId},
     waiting::Waiting,
+    wal_admission::{Hello, Standing},
 };
 
 impl Registers {

@@ -1,5 +1,5 @@
 //! A member is a node with one particular write-ahead log (WAL). This file connects Raft to the rules of
-//! [`crate::shared::admission`], and lets a leader name the WAL of a joining node.
+//! [`crate::shared::wal_admission`], and lets a leader name the WAL of a joining node.
 //!
 //! A change adds a node without a WAL. The leader asks that node for its WAL, and names it in a further membership
 //! entry. Only then does it send the log. No entry gives a named member another WAL.
@@ -11,10 +11,10 @@ use crate::{
     message::{Body, Message},
     refusal::Refusal,
     shared::{
-        admission::{Hello, Misaddressed, NoNewCluster, Standing},
         envelope::Envelope,
         identity::{Identity, Peer},
         waiting::Waiting,
+        wal_admission::{Hello, Misaddressed, NoNewCluster, Standing},
     },
     state::{Out, RaftNode},
     storage::{disk::Mark, record::Record},
