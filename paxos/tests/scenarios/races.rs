@@ -127,6 +127,19 @@ pub fn a_commit_of_a_later_ballot_does_not_apply_to_the_present_log() {
 }
 
 #[test]
+pub fn a_candidate_does_not_count_a_promise_for_its_earlier_ballot() {
+    let mut lab = started();
+    lab.pass(2 * ELECTION);
+    receive(&mut lab, 2, LEADER, 0, Body::PreVoted { free: true });
+
+    let own = lab.status(id(1)).ballot;
+    for (promised, role) in [(ballot(2, 1), Role::Candidate), (own, Role::Leader)] {
+        receive(&mut lab, 2, promised, 0, Body::Promised { vote: Vote::default(), last: Index::ZERO });
+        assert_eq!(lab.status(id(1)).role, role);
+    }
+}
+
+#[test]
 pub fn a_candidate_does_not_adopt_a_response_to_its_earlier_ballot() {
     let (mut lab, own) = adopting();
     receive(&mut lab, 2, ballot(2, 1), 0, fetched(&[EARLIER]));
