@@ -12,7 +12,7 @@ use quorate_paxos::{
     },
     synod::Ballot,
 };
-use quorate_subjects::paxos::log::{founded_lab, image_of_last_release, unnamed};
+use quorate_subjects::paxos::log::{image_with_id_zero, started_lab, unnamed};
 
 const SECOND: Duration = Duration::from_secs(1);
 const IDS: [NodeId; 3] = [NodeId(1), NodeId(2), NodeId(3)];
@@ -23,10 +23,7 @@ fn config(id: NodeId, log_bytes_max: usize) -> Config {
 
 /// A cluster with one committed entry, its leader, and the followers.
 fn cluster() -> (Lab<Log>, NodeId, Vec<NodeId>) {
-    let mut lab = founded_lab(&IDS);
-    for id in IDS {
-        lab.start(id, config(id, 1_000_000)).unwrap();
-    }
+    let mut lab = started_lab(IDS.map(|id| config(id, 1_000_000)));
     lab.submit(IDS[0], Command::Propose("x".into()));
     lab.run(2 * SECOND);
 
@@ -125,10 +122,8 @@ pub(crate) fn a_follower_that_restarts_with_a_full_log_catches_up() {
     let [leader, small, _] = IDS;
     let voters = Voters::majority(IDS).unwrap();
     let small_config = Config { log_bytes_max: 2 << 20, ..Config::new(small, voters.clone()) };
-    let mut lab = founded_lab(&IDS);
+    let mut lab = started_lab([Config::new(leader, voters), small_config.clone()]);
     lab.lose(move |from, _, message| from == small && message.body == Body::PreVote);
-    lab.start(leader, Config::new(leader, voters)).unwrap();
-    lab.start(small, small_config.clone()).unwrap();
     lab.run(2 * SECOND);
 
     for _ in 0..60 {
@@ -160,11 +155,8 @@ pub(crate) fn a_follower_that_restarts_with_a_full_log_catches_up() {
 pub(crate) fn a_full_follower_that_has_missed_a_membership_change_catches_up() {
     let [leader, small, _] = IDS;
     let voters = Voters::majority(IDS).unwrap();
-    let mut lab = founded_lab(&IDS);
+    let mut lab = started_lab(IDS.map(|id| Config::new(id, voters.clone())));
     lab.lose(move |from, _, message| from != leader && message.body == Body::PreVote);
-    for id in IDS {
-        lab.start(id, Config::new(id, voters.clone())).unwrap();
-    }
     lab.run(2 * SECOND);
 
     lab.submit(leader, Command::ProposeAll(vec![vec![7; 1_000].into(); 30]));
@@ -189,10 +181,8 @@ pub(crate) fn a_full_follower_acknowledges_its_entries_again_after_a_restart() {
     let [leader, small, _] = IDS;
     let voters = Voters::majority(IDS).unwrap();
     let small_config = Config { log_bytes_max: 10_000, ..Config::new(small, voters.clone()) };
-    let mut lab = founded_lab(&IDS);
+    let mut lab = started_lab([Config::new(leader, voters), small_config.clone()]);
     lab.lose(move |from, _, message| from == small && message.body == Body::PreVote);
-    lab.start(leader, Config::new(leader, voters)).unwrap();
-    lab.start(small, small_config.clone()).unwrap();
     lab.run(2 * SECOND);
 
     lab.lose(move |from, _, _| from == small);
@@ -215,8 +205,7 @@ pub(crate) fn a_full_follower_acknowledges_its_entries_again_after_a_restart() {
 #[test]
 fn a_snapshot_near_the_highest_index_is_ignored() {
     let mut node = Stepper::new(
-        Log::recover(config(IDS[0], 500), image_of_last_release(), Seed::from_parts(7, 0), Time::ZERO)
-            .unwrap(),
+        Log::recover(config(IDS[0], 500), image_with_id_zero(), Seed::from_parts(7, 0), Time::ZERO).unwrap(),
     );
     let last = LogId { ballot: Ballot { round: 1, node: IDS[1] }, index: Index::END.previous() };
     let epoch = Epoch { since: Index::ZERO, voters: unnamed(Voters::majority(IDS).unwrap()) };
@@ -263,9 +252,8 @@ pub(crate) fn a_full_follower_acknowledges_no_entries_without_a_vote() {
     let old = Ballot { round: 1, node: IDS[0] };
     let new = Ballot { round: 2, node: IDS[2] };
     let config = Config { log_bytes_max: 500, ..Config::new(IDS[1], Voters::majority(IDS).unwrap()) };
-    let mut node = Stepper::new(
-        Log::recover(config, image_of_last_release(), Seed::from_parts(7, 0), Time::ZERO).unwrap(),
-    );
+    let mut node =
+        Stepper::new(Log::recover(config, image_with_id_zero(), Seed::from_parts(7, 0), Time::ZERO).unwrap());
     assert_eq!(accept(&mut node, old, LogId::ZERO, 10, Index::ZERO), Index(10));
 
     // The next leader has found those ten entries, and adds one. Its heartbeat follows.
@@ -326,8 +314,7 @@ fn settings_and_the_start_of_a_log_are_accepted_up_to_their_limits() {
 #[test]
 fn proposals_are_accepted_up_to_their_limits() {
     let accepts = |config: Config, commands: Vec<Command>| {
-        let mut lab = founded_lab(&IDS[..1]);
-        lab.start(IDS[0], config).unwrap();
+        let mut lab = started_lab([config]);
         lab.run(SECOND);
         for command in commands {
             lab.submit(IDS[0], command);

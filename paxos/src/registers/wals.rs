@@ -1,5 +1,5 @@
 //! A voter is a node with one particular write-ahead log (WAL). This file connects the registers to the rules of
-//! [`crate::shared::admission`].
+//! [`crate::shared::wal_admission`].
 //!
 //! The voters never change, so only the WALs that have created the cluster ever count.
 
@@ -12,10 +12,10 @@ use super::{
     state::Registers,
 };
 use crate::shared::{
-    admission::{Hello, Standing},
     envelope::Envelope,
     identity::{Identity, Peer, Stage, WalId},
     waiting::Waiting,
+    wal_admission::{Hello, Standing},
 };
 
 impl Registers {
@@ -38,7 +38,7 @@ impl Registers {
         Some(if needs_change { Waiting::Excluded } else { waiting })
     }
 
-    /// The WAL that counts for a voter. The identity of a cluster that 0.1.13 has created lists none.
+    /// The WAL that counts for a voter. In a cluster with the id zero, the identity lists none.
     pub(crate) fn wal_of(&self, voter: NodeId) -> WalId {
         let mut initial = self.identity().initial.iter();
         initial.find(|member| member.node == voter).map_or(WalId::ZERO, |member| member.wal)

@@ -1,5 +1,5 @@
 //! A voter is a node with one particular write-ahead log (WAL). This file connects the log to the rules of
-//! [`crate::shared::admission`].
+//! [`crate::shared::wal_admission`].
 //!
 //! An empty WAL enters a cluster in one of three ways, and fetches nothing before. It creates the cluster with the other
 //! initial members, or the probe of a membership change is addressed to it, or it does not list itself and one of
@@ -18,10 +18,10 @@ use super::{
 };
 use crate::{
     shared::{
-        admission::{Hello, NoNewCluster, Standing},
         envelope::Envelope,
         identity::{Identity, Peer, Stage},
         waiting::Waiting,
+        wal_admission::{Hello, NoNewCluster, Standing},
     },
     synod::Ballot,
 };
@@ -158,26 +158,6 @@ impl Log {
             self.report_identity(from, out); // the change may want to add this WAL
         }
         admits
-    }
-
-    /// Whether the sender may have wrongly guessed this node's WAL. A WAL with the id zero asks for no identity, so it
-    /// addresses a joining node or a contact under the id zero.
-    fn is_guess(&self, envelope: &Envelope, body: &Body) -> bool {
-        let is_for_any_node = matches!(
-            body,
-            Body::Probe { .. } | Body::Fetch { .. } | Body::FetchWithRanges { .. } | Body::Fetched { .. }
-        );
-        is_for_any_node && *envelope == Envelope::ZERO && self.has_wal_id()
-    }
-
-    /// Drops the message, and tells a requester which WAL to ask. A guess does not show that this node had another WAL.
-    fn on_guess(&mut self, now: Time, from: NodeId, body: &Body, out: &mut OutboxOf<Self>) {
-        self.counters.strangers += 1;
-        self.admission.note_sender(now, from, &Envelope::ZERO, Standing::Unknown);
-        self.record_identity(now, out);
-        if !matches!(body, Body::Fetched { .. }) {
-            self.report_identity(from, out);
-        }
     }
 
     #[cold]
