@@ -56,9 +56,9 @@ mod encoding {
     impl<B: Serialize> Serialize for Addressed<B> {
         #[inline]
         fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-            let Some(envelope) = &self.envelope else { return self.body.serialize(serializer) };
+            let envelope = self.envelope.unwrap_or(Envelope::ZERO);
             let mut fields = serializer.serialize_tuple_variant("Body", VARIANT_INDEX, VARIANT_NAME, 2)?;
-            fields.serialize_field(envelope)?;
+            fields.serialize_field(&envelope)?;
             fields.serialize_field(&self.body)?;
             fields.end()
         }

@@ -2,9 +2,8 @@
 #![allow(clippy::wildcard_enum_match_arm, reason = "the page leaves out the other events")]
 
 use std::collections::BTreeMap;
-use std::hash::{BuildHasher, RandomState};
 
-use quorate_raft::{Command, Event, Tag};
+use quorate_raft::{Command, Event, Seed, Tag};
 
 type Result<T> = std::result::Result<T, Box<dyn std::error::Error>>;
 
@@ -36,8 +35,7 @@ struct Server {
 
 impl Server {
     fn new() -> Self {
-        let start = RandomState::new().hash_one(0); // from the operating system, like `getrandom`
-        Self { start, ..Self::default() }
+        Self { start: Seed::random().number(), ..Self::default() }
     }
 
     fn propose(&mut self, amount: u64, submit: impl FnOnce(Command) -> Tag) -> Result<Tag> {
