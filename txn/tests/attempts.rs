@@ -146,7 +146,6 @@ pub(crate) fn an_interrupted_attempt_is_not_a_failed_one() {
     assert_eq!(calls, [(false, 1), (false, 2)]);
 }
 
-/// Under `on_leader`, nodes of earlier releases recover from any prefix of these records.
 #[test]
 fn an_outage_writes_no_record_and_uses_no_saga_number() {
     let mut driver = Driver::started(Config { attempts_max: 3, ..order() }, "");

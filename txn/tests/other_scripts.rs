@@ -45,7 +45,7 @@ fn a_node_does_not_start_with_the_other_format() {
     }
 }
 
-/// Releases without JSON compare only the fingerprint.
+/// The stored fingerprints of open sagas include the format.
 #[test]
 pub(crate) fn the_fingerprint_shows_the_format() {
     for scripts in pairs() {

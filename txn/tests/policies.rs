@@ -304,7 +304,7 @@ fn an_approval_is_forwarded_as_its_key_and_its_result() {
     assert_eq!(script.result(&results, "pay"), Ok("ann and bob".to_owned()));
 }
 
-/// Earlier releases read these bytes too.
+/// The WALs of earlier releases have these bytes too.
 #[test]
 fn a_result_from_outside_is_encoded_and_stored_like_that_of_a_function() {
     let script = two_approvals();

@@ -161,9 +161,8 @@ pub(crate) fn a_reason_without_the_record_that_follows_it_does_not_count() {
     assert_eq!(restarted.finish(succeed).err(), None);
 }
 
-/// A follower that runs 0.1.13 must read them.
 #[test]
-pub(crate) fn a_saga_without_an_id_writes_only_the_old_records() {
+pub(crate) fn a_saga_without_an_id_records_no_reason_and_no_outcome() {
     for way in WAYS {
         let start = Command::Start { id: None, plan: "trip", input: "ann".into() };
         let mut driver = Driver::new(trip());
@@ -171,8 +170,8 @@ pub(crate) fn a_saga_without_an_id_writes_only_the_old_records() {
         assert_eq!(driver.node.machine().open(), 0);
 
         for record in driver.wal.iter().chain(checkpoints.iter().flatten()) {
-            let is_old = matches!(record, Record::Begun { .. } | Record::Step { .. } | Record::Ended { .. });
-            assert!(is_old || *record == Record::Node(FIRST.node), "{record:?}");
+            let is_progress = matches!(record, Record::Begun { .. } | Record::Step { .. } | Record::Ended { .. });
+            assert!(is_progress || *record == Record::Node(FIRST.node), "{record:?}");
         }
     }
 }

@@ -114,9 +114,9 @@ pub(crate) fn a_checkpoint_keeps_the_id() {
     assert_eq!(checkpoint(&lab).node, Some(HOST));
 }
 
-/// Under `on_leader`, a follower of 0.1.13 could not read the id.
+/// Releases before 0.2.0 recorded no id.
 #[test]
-pub(crate) fn a_wal_with_sagas_of_an_earlier_release_gets_no_id() {
+fn a_wal_without_an_id_records_it_with_its_next_saga() {
     let mut image = Image::default();
     let begun = Record::Begun { number: 3, plan: "".into(), fingerprint: 0, input: "".into() };
     for record in [begun, Record::Ended { number: 3 }] {
@@ -127,6 +127,5 @@ pub(crate) fn a_wal_with_sagas_of_an_earlier_release_gets_no_id() {
     lab.replace_disk(HOST, image);
     start_at(&mut lab, 5_000_000);
     assert_eq!(order(&mut lab).saga.number, 4);
-    assert_eq!(lab.disk(HOST).expect("a disk").node, None);
-    assert_eq!(checkpoint(&lab).node, None);
+    assert_eq!(lab.disk(HOST).expect("a disk").node, Some(HOST));
 }

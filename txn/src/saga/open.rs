@@ -147,7 +147,7 @@ impl Open {
         }
     }
 
-    /// The record of its failure. A saga without an id has none, because 0.1.13 could not read it.
+    /// The record of its failure. A saga without an id has none, because its outcome is not remembered.
     fn reason(&self) -> Option<Record> {
         self.id.as_ref()?;
         let failure = self.failure.as_ref().or(self.void_reason.as_deref())?;

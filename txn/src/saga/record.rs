@@ -38,7 +38,8 @@ pub enum Record {
         /// The saga.
         number: u64,
     },
-    /// The id of the node, which is part of its idempotency keys. It precedes the first saga.
+    /// The id of the node, which is part of its idempotency keys. It precedes the first saga, unless a release before
+    /// 0.2.0 began that.
     Node(NodeId),
     /// Like [`Begun`](Self::Begun), for a saga with the caller's id. It is one record, so that no crash separates them.
     BegunAs {
@@ -92,7 +93,7 @@ impl End {
 /// The state from which a node recovers, built from the records of its write-ahead log.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Image {
-    /// The id of the node. `None` before the first saga, and if a release before 0.2.0 began that saga.
+    /// The id of the node. `None` until a saga has [recorded](Record::Node) it.
     pub node: Option<NodeId>,
     /// The number of the latest saga; 0 if none has begun.
     pub begun: u64,
@@ -125,7 +126,7 @@ impl StoredSaga {
 }
 
 impl Record {
-    /// The first record of a saga. One without an id has only records that 0.1.13 reads, for a rolling upgrade.
+    /// The first record of a saga.
     pub(super) fn begun(
         id: Option<Arc<str>>,
         number: u64,

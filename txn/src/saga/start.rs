@@ -86,10 +86,9 @@ impl Executor {
         if self.begun == 0 { self.first_number } else { self.begun + 1 }
     }
 
-    /// Records the node's id before its first saga. A WAL that has sagas without an id stays so, because a follower of
-    /// `on_leader` that runs an earlier release could not read the record.
+    /// Records the node's id before a saga, unless the WAL has it already.
     fn record_id(&mut self, out: &mut OutboxOf<Self>) {
-        if self.begun == 0 && !self.is_id_recorded {
+        if !self.is_id_recorded {
             self.is_id_recorded = true;
             out.note(Record::Node(self.shared.config.id));
         }
