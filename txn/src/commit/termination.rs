@@ -4,7 +4,7 @@
 use quorate_machine::{NodeId, OutboxOf, Time};
 
 use super::{
-    message::{Body, Outcome, Txn},
+    message::{Body, Message, Outcome, Txn},
     node::Commit,
     participant::BranchState,
     timer::Timer,
@@ -48,7 +48,7 @@ impl Commit {
         } else if !self.branches.contains_key(&txn) {
             // This node may be able to reach the coordinator although the sender cannot. The sender will
             // retry. This node may not have met the coordinator, so the WAL id is the sender's.
-            out.send(txn.node, self.message(txn.node, txn, wal, Body::Ask));
+            out.send(txn.node, Message { oldest: 0, txn, wal, body: Body::Ask });
         }
     }
 

@@ -20,7 +20,7 @@ use super::{
 pub struct WalId(pub u64);
 
 impl WalId {
-    /// The id of all WALs that 0.1.13 or an earlier release has created. It is neither recorded nor sent.
+    /// The id of a WAL that has recorded none: that of a shard, or one from before 0.2.0. It is neither recorded nor sent.
     pub const ZERO: Self = Self(0);
 }
 

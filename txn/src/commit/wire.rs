@@ -1,5 +1,4 @@
-//! The encoding of a [`Message`]. With the WAL id zero, it is that of 0.1.13. Any other id wraps the body in a further
-//! variant, which that release cannot decode.
+//! The encoding of a [`Message`]. The WAL id zero is omitted, and any other id wraps the body in a further variant.
 
 use alloc::vec::Vec;
 

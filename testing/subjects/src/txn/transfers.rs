@@ -259,7 +259,7 @@ const fn has_careless_callers(plan: &Plan) -> bool {
     plan.seed % 7 == 6
 }
 
-/// Whether the node's WAL has the id zero, as if an earlier release had created it.
+/// Whether the node's WAL has the id zero, like one from before 0.2.0.
 const fn has_old_wal(plan: &Plan, id: NodeId) -> bool {
     plan.seed % 13 < 4 && id.0 % 2 == 1
 }
