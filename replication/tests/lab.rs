@@ -37,7 +37,7 @@ pub(crate) struct Lab {
     awaited: BTreeMap<u64, BTreeSet<u64>>,
     /// The total size of the delivered messages.
     pub(crate) bytes: usize,
-    /// Whether messages lose the mark of a new disk, which 0.1.13 does not send.
+    /// Whether messages lose the mark of a new disk, so that only the other rules protect a read.
     pub(crate) strips_marks: bool,
 }
 

@@ -300,7 +300,7 @@ pub(crate) fn a_lost_state_does_not_count_if_that_of_an_earlier_disk_waits_behin
 }
 
 /// Returns the outcome of a read, during which another read returns "b" and a disk is lost. The node of that disk is silent
-/// for twice `give_up_after`, which is more than a node of 0.1.13 must be.
+/// for twice `give_up_after`, which protects the read even without the mark of a new disk.
 fn read_while_a_disk_is_replaced(is_reader_stalled: bool) -> Event {
     let [reader, neighbor, wiped, fourth, fifth] = [1, 2, 3, 4, 5];
     let mut lab = without_marks(5);

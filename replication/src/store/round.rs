@@ -34,7 +34,7 @@ const IS_RESENT: u64 = 1 << 57;
 const IS_LAST: u64 = 1 << 58;
 const IS_LONG: u64 = 1 << 59;
 
-/// The sender's disk may be new. Version 0.1.13 ignores this in a request, and treats such a response as unrequested.
+/// The sender's disk may be new. The receiver removes this flag before it reads the round.
 pub(super) const IS_NEW_DISK: u64 = 1 << 60;
 
 /// The round of a response to no request. No process uses this number.
