@@ -7,7 +7,7 @@
 
 use alloc::vec;
 
-use super::{config::Config, peers::Peer, state::Monitor};
+use super::{config::Config, pause::OwnTime, peers::Peer, state::Monitor};
 use crate::{Model, grain::grain};
 
 /// The timing of a check, in nanoseconds.
@@ -54,21 +54,21 @@ impl<M: Model> Monitor<M> {
         let Some((peer, _)) = self.peers.get_mut(number) else { return };
         peer.due = due;
         peer.check_lead = 0;
-        self.timers.set(number, due);
+        self.timers.set(number, due.0);
     }
 
     /// The instant of a peer's next level, if no further step is late.
-    pub(super) fn due_after_check(&self, peer: &Peer<M::Stats>) -> u64 {
+    pub(super) fn due_after_check(&self, peer: &Peer<M::Stats>) -> OwnTime {
         if !peer.awaits_check() {
             return self.clock.after_grace(peer.due);
         }
 
-        let timeout = peer.due.saturating_sub(peer.last);
+        let timeout = peer.due.since(peer.last);
         let check = Check::new(&self.config.model, &peer.stats, timeout, self.stall);
 
         // Heartbeats may have been lost during a pause, so the next one has a whole interval to arrive.
-        let overdue_after_pause = self.clock.resumed().saturating_add(check.overdue);
-        let reading_from = self.clock.after_grace(self.clock.latest()).max(overdue_after_pause);
-        peer.due.max(reading_from.saturating_add(check.reading))
+        let overdue_after_pause = self.clock.resumed().plus(check.overdue);
+        let reading_from = self.clock.after_grace(self.clock.own_now()).max(overdue_after_pause);
+        peer.due.max(reading_from.plus(check.reading))
     }
 }

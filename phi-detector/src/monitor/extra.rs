@@ -6,14 +6,14 @@
 use alloc::{collections::BTreeMap, vec};
 use core::hash::{Hash, Hasher};
 
-use super::{config::Config, peers::Peer};
+use super::{config::Config, pause::OwnTime, peers::Peer};
 use crate::Model;
 
 /// What the deadlines of a peer are computed from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Basis<S> {
-    /// The start of the silence on the monitor's clock.
-    pub(super) last: u64,
+    /// The start of the silence.
+    pub(super) last: OwnTime,
     pub(super) stats: S,
 }
 
@@ -23,9 +23,9 @@ impl<S: Copy> Basis<S> {
     }
 
     /// The instant of the first level.
-    fn due<M: Model<Stats = S>>(&self, config: &Config<M>) -> u64 {
+    fn due<M: Model<Stats = S>>(&self, config: &Config<M>) -> OwnTime {
         let timeout = config.levels.first().map_or(0, |level| config.model.timeout(&self.stats, level));
-        self.last.saturating_add(timeout)
+        self.last.plus(timeout)
     }
 }
 
@@ -54,7 +54,7 @@ impl<M: Model> Extras<M> {
     }
 
     /// Records an extra heartbeat. If it is the peer's first, `before` is that of its numbered heartbeats.
-    pub(super) fn insert(&mut self, number: u32, at: u64, before: Basis<M::Stats>, level: u8) {
+    pub(super) fn insert(&mut self, number: u32, at: OwnTime, before: Basis<M::Stats>, level: u8) {
         let extra = Basis { last: at, stats: self.initial_stats };
         let mixed = self.peers.entry(number).or_insert(Mixed { numbered: before, extra, level });
         mixed.level = mixed.level.max(level);

@@ -7,27 +7,24 @@ use core::hash::{BuildHasher, Hasher};
 use hashbrown::HashMap;
 use quorate_machine::NodeId;
 
-use super::{check::Check, config::Config, event::Duty};
+use super::{check::Check, config::Config, event::Duty, pause::OwnTime};
 use crate::{
     Beat, Model, Stamp,
     memory::{DecayStats, WindowStats},
     stamp::{LastHeartbeat, Received},
 };
 
-/// The deadline of a peer that has no next level.
-pub(super) const NEVER: u64 = u64::MAX;
 const MICROSECOND: u64 = 1_000;
 
 /// The data that every heartbeat needs. Fits into a cache line with the statistics of a window or a decaying
 /// memory.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Peer<S> {
-    /// The start of the current silence on the monitor's clock.
-    pub(super) last: u64,
+    /// The start of the current silence.
+    pub(super) last: OwnTime,
     stamp: Stamp,
-    /// The instant of the next level on the monitor's clock, unless there is a heartbeat; [`NEVER`] if there
-    /// is none.
-    pub(super) due: u64,
+    /// The instant of the next level, unless there is a heartbeat; [`OwnTime::NEVER`] if there is none.
+    pub(super) due: OwnTime,
     /// How many microseconds before `due` its [check](super::check) is; 0 if it awaits none. The coarse unit
     /// keeps the peer within a cache line.
     pub(super) check_lead: u32,
@@ -45,12 +42,12 @@ const _: () = assert!(size_of::<Peer<WindowStats>>() <= 64 && size_of::<Peer<Dec
 
 impl<S> Peer<S> {
     /// A peer whose silence starts now.
-    pub(super) const fn new(own: u64, stats: S, duty: Option<Duty>) -> Self {
+    pub(super) const fn new(own: OwnTime, stats: S, duty: Option<Duty>) -> Self {
         let stamp = Stamp { generation: 0, sequence: 0 };
         Self {
             last: own,
             stamp,
-            due: NEVER,
+            due: OwnTime::NEVER,
             check_lead: 0,
             stats,
             level: 0,
@@ -61,12 +58,12 @@ impl<S> Peer<S> {
     }
 
     /// Records a heartbeat. Returns its kind and the length of the silence before it.
-    pub(super) fn on_heartbeat(&mut self, own: u64, stamp: Option<Stamp>) -> (Beat, u64) {
+    pub(super) fn on_heartbeat(&mut self, own: OwnTime, stamp: Option<Stamp>) -> (Beat, u64) {
         let mut last_heartbeat =
-            LastHeartbeat { last: self.last, stamp: self.stamp, received: self.received };
-        let received = last_heartbeat.on_heartbeat(quorate_machine::Time::from_nanos(own), stamp);
+            LastHeartbeat { last: self.last.0, stamp: self.stamp, received: self.received };
+        let received = last_heartbeat.on_heartbeat(quorate_machine::Time::from_nanos(own.0), stamp);
 
-        self.last = last_heartbeat.last;
+        self.last = OwnTime(last_heartbeat.last);
         self.stamp = last_heartbeat.stamp;
         self.received = last_heartbeat.received;
         received
@@ -75,7 +72,7 @@ impl<S> Peer<S> {
     /// Sets the instant of its next level, and of the check before the first one. `stall` is in nanoseconds.
     #[inline]
     pub(super) fn schedule<M: Model<Stats = S>>(&mut self, config: &Config<M>, stall: u64) {
-        self.due = NEVER;
+        self.due = OwnTime::NEVER;
         self.check_lead = 0;
         if !self.expects_heartbeats() {
             return;
@@ -83,8 +80,8 @@ impl<S> Peer<S> {
 
         let Some(level) = config.levels.get(usize::from(self.level)) else { return };
         let timeout = config.model.timeout(&self.stats, level);
-        self.due = self.last.saturating_add(timeout);
-        if self.level > 0 || self.due == NEVER || config.stall.is_none() {
+        self.due = self.last.plus(timeout);
+        if self.level > 0 || self.due == OwnTime::NEVER || config.stall.is_none() {
             return;
         }
         // Without a heartbeat nothing says that the peer is punctual, and a wait within `stall` hides no
@@ -101,15 +98,14 @@ impl<S> Peer<S> {
         self.check_lead > 0
     }
 
-    /// The instant of its check or else of its next level, on the monitor's clock; [`NEVER`] if there is
-    /// none.
-    pub(super) fn timer_at(&self) -> u64 {
-        self.due - u64::from(self.check_lead) * MICROSECOND
+    /// The instant of its check or else of its next level; [`OwnTime::NEVER`] if there is none.
+    pub(super) fn timer_at(&self) -> OwnTime {
+        OwnTime(self.due.0 - u64::from(self.check_lead) * MICROSECOND)
     }
 
-    /// Its entry for the timer queue.
+    /// Its entry for the timer queue, which holds the nanoseconds of an [`OwnTime`].
     pub(super) fn timer(&self) -> Option<u64> {
-        (self.due != NEVER).then(|| self.timer_at())
+        (self.due != OwnTime::NEVER).then(|| self.timer_at().0)
     }
 
     pub(super) fn stamp(&self) -> Option<Stamp> {
@@ -190,7 +186,7 @@ impl<M: Model> Peers<M> {
 
     /// Adds a new peer without a duty, and returns its number. A reused place was already cleared when it
     /// became free.
-    pub(super) fn insert(&mut self, id: NodeId, model: &M, own: u64) -> Option<u32> {
+    pub(super) fn insert(&mut self, id: NodeId, model: &M, own: OwnTime) -> Option<u32> {
         let number = match self.free.pop() {
             Some(number) => number,
             None => u32::try_from(self.hot.len()).ok()?,
@@ -212,7 +208,7 @@ impl<M: Model> Peers<M> {
     }
 
     /// Clears the statistics of a peer, but keeps its duty.
-    pub(super) fn renew(&mut self, number: u32, model: &M, own: u64) {
+    pub(super) fn renew(&mut self, number: u32, model: &M, own: OwnTime) {
         let Some((peer, ring)) = self.get_mut(number) else { return };
         ring.fill(0);
         *peer = Peer::new(own, model.start(ring), peer.duty);

@@ -8,6 +8,7 @@ use quorate_machine::{Input, InputOf, Machine, NodeId, OutboxOf, Time};
 use super::{
     event::{Command, Event},
     message::Message,
+    pause::OwnTime,
     record::Record,
     send::Schedule,
     state::{GenerationState, Monitor},
@@ -36,7 +37,7 @@ impl<M: Model> Machine for Monitor<M> {
             GenerationState::Issued(_) | GenerationState::Durable => None,
         };
         let beat = if self.may_send() { self.beats.as_ref().and_then(Schedule::deadline) } else { None };
-        let timer = self.timers.earliest().and_then(|own| self.clock.expiry(own));
+        let timer = self.timers.earliest().and_then(|own| self.clock.expiry(OwnTime(own)));
 
         let first = [generation_state, beat, timer].into_iter().flatten().min();
         first.map(|at| at.max(self.not_before))
@@ -59,11 +60,11 @@ impl<M: Model> Machine for Monitor<M> {
 impl<M: Model> Monitor<M> {
     /// Advances the clocks.
     fn advance(&mut self, now: Time, out: &mut OutboxOf<Self>) -> Time {
-        if now < self.clock.seen() {
+        if now < self.clock.driver_now() {
             self.counts.backwards += 1;
         }
 
-        let since_last_step = now.as_nanos().saturating_sub(self.clock.seen().as_nanos());
+        let since_last_step = now.as_nanos().saturating_sub(self.clock.driver_now().as_nanos());
         if since_last_step > self.stall / 2 {
             self.detect_pause(now, out);
         }
@@ -82,7 +83,7 @@ impl<M: Model> Monitor<M> {
         }
 
         // A deadline before the latest step counts from that step.
-        let late_since = due.max(self.clock.seen());
+        let late_since = due.max(self.clock.driver_now());
         let late = now.since(late_since);
         let stall = Duration::from_nanos(self.stall);
         if late > stall {
@@ -93,7 +94,7 @@ impl<M: Model> Monitor<M> {
         }
 
         // A gap within one interval only adds jitter. A driver with a fixed tick has such gaps all the time.
-        let gap = now.since(self.clock.seen());
+        let gap = now.since(self.clock.driver_now());
         if gap <= Duration::from_nanos(self.interval) {
             return;
         }

@@ -29,7 +29,7 @@ impl<M: Model> Monitor<M> {
             return Err(Refusal::Own);
         }
 
-        let own = self.clock.latest();
+        let own = self.clock.own_now();
         let number = match self.peers.number(peer) {
             Some(number) => number,
             None if self.peers.len() >= self.config.peers_max => {
@@ -55,7 +55,7 @@ impl<M: Model> Monitor<M> {
             // The monitor starts or stops expecting heartbeats.
             let old_timer = peer.timer_at();
             self.extras.remove(number);
-            self.peers.renew(number, &self.config.model, self.clock.latest());
+            self.peers.renew(number, &self.config.model, self.clock.own_now());
             if let Some((peer, _)) = self.peers.get_mut(number) {
                 peer.schedule(&self.config, self.stall);
             }

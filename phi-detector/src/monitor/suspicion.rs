@@ -2,7 +2,7 @@ use core::time::Duration;
 
 use quorate_machine::{OutboxOf, Time};
 
-use super::{event::Event, peers::Peer, state::Monitor};
+use super::{event::Event, pause::OwnTime, peers::Peer, state::Monitor};
 use crate::Model;
 
 impl<M: Model> Monitor<M> {
@@ -36,7 +36,7 @@ impl<M: Model> Monitor<M> {
     fn expired(&mut self, now: Time, budget: &mut usize) -> Option<u32> {
         let peers = &self.peers;
         let (at, number) = self.timers.settle(budget, |number| peers.get(number).and_then(Peer::timer))?;
-        let at = self.clock.expiry(at)?;
+        let at = self.clock.expiry(OwnTime(at))?;
         (at <= now).then_some(number)
     }
 
