@@ -196,7 +196,7 @@ impl Broadcast {
     pub(super) fn on_data(&mut self, from: NodeId, entries: Vec<Arc<Entry>>, out: &mut OutboxOf<Self>) {
         self.requests.on_data(from, &entries);
 
-        let mut admission = self.admission(entries.iter().map(|entry| entry_bytes(entry)).sum());
+        let mut quotas = self.quotas(entries.iter().map(|entry| entry_bytes(entry)).sum());
         for entry in entries {
             let bytes = entry_bytes(&entry);
             if !self.is_valid(&entry) {
@@ -210,8 +210,8 @@ impl Broadcast {
                 continue;
             }
 
-            let is_admitted = match &mut admission {
-                Some(admission) => admission.admits(&entry, bytes, self),
+            let is_admitted = match &mut quotas {
+                Some(quotas) => quotas.admits(&entry, bytes, self),
                 None => true,
             };
             if !is_admitted {

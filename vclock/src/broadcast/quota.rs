@@ -1,4 +1,4 @@
-//! Admission control for the message store.
+//! The quotas that decide which messages a nearly full store accepts.
 //!
 //! A message leaves the store once every member has it and the application's snapshot includes it. After a
 //! partition, members may reconnect with full stores. If a full store rejected everything, no message would
@@ -20,7 +20,7 @@ use super::{
 use crate::{Dot, VClock};
 
 /// Decides which messages of a batch are stored when the store is at least half full.
-pub(super) struct Admission {
+pub(super) struct Quotas {
     /// What this node has delivered, and will have delivered once the stored part of the batch is on disk.
     deliverable: VClock<Origin>,
     /// How much of its quota each origin uses, in bytes.
@@ -36,16 +36,16 @@ impl Broadcast {
     }
 
     /// `None` if the store stays at most half full, so that the whole batch is accepted.
-    pub(super) fn admission(&self, bytes: usize) -> Option<Admission> {
+    pub(super) fn quotas(&self, bytes: usize) -> Option<Quotas> {
         let is_half_full = self.store.bytes().saturating_add(bytes) > self.config.store_bytes_max / 2;
         if !is_half_full {
             return None;
         }
-        Some(Admission { deliverable: self.buffer.delivered().clone(), admitted: BTreeMap::new() })
+        Some(Quotas { deliverable: self.buffer.delivered().clone(), admitted: BTreeMap::new() })
     }
 }
 
-impl Admission {
+impl Quotas {
     /// Whether to store this message. Dropping it is safe, because the node requests it again later.
     pub(super) fn admits(&mut self, entry: &Entry, bytes: usize, node: &Broadcast) -> bool {
         let max = node.config.store_bytes_max;

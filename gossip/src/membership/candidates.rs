@@ -1,4 +1,4 @@
-//! Admission: which updates make this node report a process as up.
+//! Candidates for membership, and which updates make this node report a process as up.
 //!
 //! Gossip that a process is up is recent, because each update is sent only a few times. A suspicion, or a row
 //! of another member's table, can be of any age. So this node first asks the source for an indirect probe.
