@@ -170,7 +170,8 @@ pub(crate) fn a_saga_without_an_id_records_no_reason_and_no_outcome() {
         assert_eq!(driver.node.machine().open(), 0);
 
         for record in driver.wal.iter().chain(checkpoints.iter().flatten()) {
-            let is_progress = matches!(record, Record::Begun { .. } | Record::Step { .. } | Record::Ended { .. });
+            let is_progress =
+                matches!(record, Record::Begun { .. } | Record::Step { .. } | Record::Ended { .. });
             assert!(is_progress || *record == Record::Node(FIRST.node), "{record:?}");
         }
     }
