@@ -7,10 +7,10 @@ use quorate_gossip::{
     Builder, Command, Event, Gossip, Lab, NodeId, Stepper,
     message::{Body, BroadcastId},
 };
+use quorate_subjects::gossip::started_lab;
 
 use super::driver::{
-    Delegation, acknowledge, broadcast, count_messages, delegations_at, lab, lone_node, ms, receive_at,
-    start, up,
+    Delegation, acknowledge, broadcast, count_messages, delegations_at, lone_node, ms, receive_at, start, up,
 };
 
 // These mirror private constants of the crate.
@@ -37,7 +37,7 @@ fn start_in_turn(lab: &mut Lab<Gossip>, ids: impl Iterator<Item = u64>, interval
 
 /// A group whose members all know each other, and have no updates left to gossip.
 fn settled_group(members: u64) -> Lab<Gossip> {
-    let mut lab = lab(1, Builder::lan);
+    let mut lab = started_lab(1, Builder::lan);
     start_in_turn(&mut lab, 2..=members, ms(1));
     lab.run(ms(12_000));
     lab
@@ -212,7 +212,7 @@ pub(crate) fn a_sender_that_has_just_joined_a_quiet_group_needs_no_confirmation(
 /// A relay that has just started would not acknowledge for others, so the broadcast would have to wait.
 #[test]
 fn a_sender_that_has_just_joined_a_small_group_needs_no_relay() {
-    let mut lab = lab(1, Builder::lan);
+    let mut lab = started_lab(1, Builder::lan);
     start_in_turn(&mut lab, 2..=41, ms(100));
 
     let relayed = count_messages(&mut lab, |from, message| {
@@ -228,7 +228,7 @@ fn a_sender_that_has_just_joined_a_small_group_needs_no_relay() {
 #[test]
 pub(crate) fn a_late_broadcast_of_a_predecessor_causes_no_duplicate() {
     let [sender, receiver] = [1, 2].map(NodeId);
-    let mut lab = lab(2, Builder::lan);
+    let mut lab = started_lab(2, Builder::lan);
     for value in ["a", "b", "c"] {
         lab.submit(sender, Command::Set { key: "key".into(), value: Some(value.into()) });
     }

@@ -4,9 +4,10 @@ use core::time::Duration;
 use std::{cell::Cell, rc::Rc};
 
 use quorate_gossip::{
-    Builder, Command, Effect, Event, Gossip, Lab, Message, NodeId, Seed, Stepper, Time,
+    Builder, Command, Effect, Gossip, Lab, Message, NodeId, Seed, Stepper, Time,
     message::{Body, BroadcastId, Incarnation, Status, Update},
 };
+use quorate_subjects::gossip::{start_member, started_lab};
 
 pub(crate) const SECOND: Duration = Duration::from_secs(1);
 
@@ -116,35 +117,16 @@ pub(crate) fn acknowledge(
     node.receive(at(millis), NodeId(to), ack);
 }
 
-/// In a lab, an address is the id of its node.
-pub(crate) fn resolve(event: &Event) -> Option<(NodeId, NodeId)> {
-    let Event::Contact { id, address } = event else { return None };
-    Some((*id, String::from_utf8_lossy(address).parse().ok()?))
-}
-
-/// A lab whose nodes have all submitted a `Join` of node 1.
-pub(crate) fn lab(nodes: u64, builder: impl Fn(NodeId, String) -> Builder) -> Lab<Gossip> {
-    let mut lab = Lab::new();
-    lab.resolve(resolve);
-    for id in (1..=nodes).map(NodeId) {
-        lab.start_with(id, |(), seed, now| builder(id, id.to_string()).start(seed, now)).expect("valid");
-        lab.submit(id, Command::Join(vec!["n1".into()]));
-    }
-    lab
-}
-
-/// A [`lab`] whose nodes have had time to join.
+/// A [`started_lab`] whose nodes have had time to join.
 pub(crate) fn settled_lab(nodes: u64, builder: impl Fn(NodeId, String) -> Builder) -> Lab<Gossip> {
-    let mut lab = lab(nodes, builder);
+    let mut lab = started_lab(nodes, builder);
     lab.run(10 * SECOND);
     lab
 }
 
-/// Starts or restarts a node of a [`lab`] with the LAN preset, and joins node 1.
+/// Starts or restarts a node of a [`started_lab`] with the LAN preset, and joins node 1.
 pub(crate) fn start(lab: &mut Lab<Gossip>, id: u64) {
-    let id = NodeId(id);
-    lab.start_with(id, |(), seed, now| Builder::lan(id, id.to_string()).start(seed, now)).expect("valid");
-    lab.submit(id, Command::Join(vec!["n1".into()]));
+    start_member(lab, NodeId(id), Builder::lan, &[NodeId(1)]);
 }
 
 /// Adds up `weight(sender, message)` for the messages that are sent from now on.

@@ -8,10 +8,11 @@ use quorate_gossip::{
     message::{Body, Status, Update},
 };
 use quorate_machine::Rng;
+use quorate_subjects::gossip::started_lab;
 
 use super::driver::{
-    Delegation, SECOND, acknowledge, at, delegations_at, lab, lan, lone_node, member_among, node_among,
-    receive, receive_at, sent_at, settled_lab, update,
+    Delegation, SECOND, acknowledge, at, delegations_at, lan, lone_node, member_among, node_among, receive,
+    receive_at, sent_at, settled_lab, update,
 };
 
 #[test]
@@ -113,7 +114,7 @@ pub(crate) fn the_suspicion_multiplier_counts_probe_intervals() {
 #[test]
 pub(crate) fn only_the_wan_preset_tolerates_round_trips_of_seconds() {
     let suspicions = [Builder::lan, Builder::wan].map(|preset| {
-        let mut lab = lab(3, preset);
+        let mut lab = started_lab(3, preset);
         lab.delay(|_, _, _| SECOND * 9 / 10);
         lab.run(60 * SECOND);
         let summary = lab.node(NodeId(1)).expect("it runs").summary();
@@ -124,7 +125,7 @@ pub(crate) fn only_the_wan_preset_tolerates_round_trips_of_seconds() {
 
 #[test]
 pub(crate) fn a_node_that_leaves_while_joining_notifies_its_seeds() {
-    let mut lab = lab(2, Builder::lan);
+    let mut lab = started_lab(2, Builder::lan);
     lab.submit(NodeId(2), Command::Leave);
     assert_eq!(next_gone(&mut lab), Some(Why::Left));
 }
@@ -179,7 +180,7 @@ pub(crate) fn the_longest_messages_fit_into_a_quic_datagram() {
 
 #[test]
 pub(crate) fn each_page_of_keys_is_sent_once_despite_jitter() {
-    let mut lab = lab(2, Builder::lan);
+    let mut lab = started_lab(2, Builder::lan);
     let mut rng = Rng::new(1);
     let pages = Rc::new(Cell::new(0));
     let sent = Rc::clone(&pages);
@@ -218,7 +219,7 @@ pub(crate) fn a_comparison_continues_only_while_it_finds_members() {
 /// It would block the broadcasts of the others. Its writes arrive once it can receive again.
 #[test]
 pub(crate) fn a_member_that_cannot_receive_is_dead_although_it_writes_keys() {
-    let mut lab = lab(5, Builder::lan);
+    let mut lab = started_lab(5, Builder::lan);
     let healthy = NodeId(1);
     let deaf = NodeId(5);
     lab.run(10 * SECOND);
@@ -241,7 +242,7 @@ pub(crate) fn a_member_that_cannot_receive_is_dead_although_it_writes_keys() {
 pub(crate) fn the_last_of_ten_members_knows_within_110_seconds_that_it_is_alone() {
     // The crash happens at each point of a round of probes.
     for second in 10..20 {
-        let mut lab = lab(10, Builder::lan);
+        let mut lab = started_lab(10, Builder::lan);
         lab.run(second * SECOND);
         (2..=10).for_each(|id| lab.crash(NodeId(id)));
         lab.run(110 * SECOND);
@@ -269,7 +270,7 @@ pub(crate) fn the_verdicts_of_an_isolated_member_do_not_spread() {
 /// Its caller repeats the `Join`, since no member responds.
 #[test]
 pub(crate) fn a_member_that_never_could_receive_is_not_revived_by_joining_again() {
-    let mut lab = lab(2, Builder::lan);
+    let mut lab = started_lab(2, Builder::lan);
     let seed = NodeId(1);
     let deaf = NodeId(2);
     lab.lose(move |_, to, _| to == deaf);
@@ -288,7 +289,7 @@ pub(crate) fn a_member_that_never_could_receive_is_not_revived_by_joining_again(
 /// The seed node first learns of the publisher from a ping with its initial version.
 #[test]
 pub(crate) fn the_first_keys_are_complete_although_the_join_was_retried() {
-    let mut lab = lab(2, Builder::lan);
+    let mut lab = started_lab(2, Builder::lan);
     let seed = NodeId(1);
     let publisher = NodeId(2);
     lab.lose(|_, _, _| true);

@@ -2,7 +2,10 @@
 
 use std::{cell::Cell, rc::Rc};
 
-use quorate_gossip::{Command, Config, DecodeError, Event, Gossip, Lab, Message, NodeId, message::Body};
+use quorate_gossip::{
+    Builder, Command, Config, DecodeError, Event, Gossip, Lab, Message, NodeId, message::Body,
+};
+use quorate_subjects::gossip::{start_member, started_lab};
 
 use super::driver::{SECOND, update};
 
@@ -58,15 +61,13 @@ pub(crate) fn groups_with_different_labels_stay_apart_when_an_address_is_reused(
 fn a_datagram_has_at_most_the_size_limit_and_the_label() {
     let largest = Rc::new(Cell::new(0));
     let shared = Rc::clone(&largest);
-    let mut lab: Lab<Gossip> = Lab::new();
+    let mut lab = started_lab(2, Builder::lan);
     lab.lose(move |_, _, message| {
         shared.set(shared.get().max(message.to_bytes("shop").len()));
         false
     });
 
-    route(&mut lab, 2);
     for id in [1, 2] {
-        start(&mut lab, id, id, 1);
         for key in 0..200 {
             lab.submit(NodeId(id), Command::Set { key: key.to_string().into(), value: Some("value".into()) });
         }
@@ -120,9 +121,8 @@ fn no_datagram_is_decoded_with_another_label() {
         false
     });
 
-    route(&mut lab, 2);
     for id in 1..=4 {
-        start(&mut lab, id, id, 1);
+        start_member(&mut lab, NodeId(id), Builder::lan, &[NodeId(1)]);
         lab.run(2 * SECOND);
         lab.submit(NodeId(id), Command::Set { key: "key".into(), value: Some("value".into()) });
         lab.submit(NodeId(id), Command::Tell("hint".into()));

@@ -4,9 +4,10 @@ use quorate_gossip::{
     Builder, Command, Event, Gossip, Lab, Message, NodeId,
     message::{Body, Entry},
 };
+use quorate_subjects::gossip::{start_member, started_lab};
 
 use super::{
-    driver::{count_messages, lab, ms, start},
+    driver::{count_messages, ms, start},
     expiry::Peer,
 };
 
@@ -20,7 +21,7 @@ fn set(lab: &mut Lab<Gossip>, job: usize, value: String) {
 /// a little more than the member can fetch. After 40 more steps the job starts, and its value is a short
 /// progress report, which is updated once a second. There are 250 jobs.
 fn lab_after_busy_steps(steps: usize) -> Lab<Gossip> {
-    let mut lab = lab(2, Builder::lan);
+    let mut lab = started_lab(2, Builder::lan);
     lab.delay(|_, _, _| ms(50));
     lab.run(ms(5_000));
 
@@ -67,17 +68,16 @@ fn a_node_that_joins_through_a_lagging_member_gets_the_keys() {
     let mut lab = lab_after_busy_steps(250);
     lab.delay(|from, to, _| if from == PUBLISHER || to == PUBLISHER { ms(50) } else { ms(1) });
 
-    let id = NodeId(3);
-    lab.start_with(id, |(), seed, now| Builder::lan(id, id.to_string()).start(seed, now)).expect("valid");
-    lab.submit(id, Command::Join(vec!["n2".into()]));
+    start_member(&mut lab, NodeId(3), Builder::lan, &[NodeId(2)]);
     lab.run(ms(60_000));
     assert!(has_all_keys(&lab, 3));
 }
 
 /// The limits differ, as during a rolling change, and the publisher has more than the member can hold.
 fn lab_with_an_oversized_publisher() -> Lab<Gossip> {
-    let mut lab =
-        lab(1, |id, address| Builder::lan(id, address).configure(|config| config.state_bytes_max = 1 << 20));
+    let mut lab = started_lab(1, |id, address| {
+        Builder::lan(id, address).configure(|config| config.state_bytes_max = 1 << 20)
+    });
     start(&mut lab, 2);
     lab.run(ms(5_000));
     for job in 0..200 {

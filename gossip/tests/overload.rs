@@ -9,14 +9,7 @@ use quorate_sim::{
     depth,
     overload::{self, Ended, IDS, Limits, Scenario, Workload},
 };
-
-use super::driver::resolve;
-
-fn start_member(lab: &mut Lab<Gossip>, id: NodeId) {
-    lab.resolve(resolve);
-    lab.start_with(id, |(), seed, now| Builder::lan(id, id.to_string()).start(seed, now)).expect("valid");
-    lab.submit(id, Command::Join(IDS.map(|seed| seed.to_string().into()).into()));
-}
+use quorate_subjects::gossip::start_member;
 
 #[derive(Default)]
 pub(crate) struct Broadcasts;
@@ -29,7 +22,7 @@ impl Workload for Broadcasts {
     const MBIT_MAX: f64 = 10.0;
 
     fn start(&mut self, lab: &mut Lab<Gossip>, id: NodeId) {
-        start_member(lab, id);
+        start_member(lab, id, Builder::lan, &IDS);
     }
 
     fn write(&mut self, lab: &mut Lab<Gossip>, id: NodeId, _: usize, payload: Bytes) -> Option<Tag> {
@@ -66,7 +59,7 @@ impl Workload for Keys {
     const LATENCY_MAX: Duration = Duration::from_secs(3);
 
     fn start(&mut self, lab: &mut Lab<Gossip>, id: NodeId) {
-        start_member(lab, id);
+        start_member(lab, id, Builder::lan, &IDS);
     }
 
     fn write(&mut self, lab: &mut Lab<Gossip>, id: NodeId, nth: usize, payload: Bytes) -> Option<Tag> {

@@ -11,12 +11,14 @@ use quorate_phi_detector::{
         AnyModel, Chen, Exponential, Normal, Tail, Timeout,
         compatible::{Akka, Cassandra, Chitchat},
     },
-    monitor::{Command, Config, Duty, Event, Monitor},
+    monitor::{Config, Event, Monitor},
     trace::{Spread, Trace, TraceConfig},
 };
 use quorate_sim::harness::formats::through_both;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, from_value, json, to_value};
+
+use crate::monitor::cluster::started_lab;
 
 #[track_caller]
 fn rejects<T: DeserializeOwned>(json: Value, message: &str) {
@@ -112,11 +114,7 @@ fn the_default_beat_fits_the_model() {
         assert_eq!((config.beat, config.stall), (Some(ms(beat)), Some(ms(2 * beat))), "{config:?}");
         assert_eq!(config, Config::new(config.id, config.model, config.levels.clone()));
 
-        let mut lab = Lab::new();
-        for (id, peer) in [(NodeId(1), NodeId(2)), (NodeId(2), NodeId(1))] {
-            lab.start(id, Config { id, ..config.clone() }).unwrap();
-            lab.submit(id, Command::Watch { peer, duty: Duty::Both });
-        }
+        let mut lab = started_lab(&config);
         assert_eq!(suspicions(&mut lab, 120), 0, "{config:?}");
 
         lab.crash(NodeId(2));

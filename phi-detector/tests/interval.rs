@@ -3,10 +3,12 @@
 use core::time::Duration;
 
 use quorate_phi_detector::{
-    Beat, Detector, Lab, NodeId, Stamp, Threshold, Time,
+    Beat, Detector, NodeId, Stamp, Threshold, Time,
     model::{Normal, compatible::Akka},
-    monitor::{Command, Config, Duty, Monitor},
+    monitor::Config,
 };
+
+use crate::monitor::cluster::started_lab;
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -66,11 +68,7 @@ pub(crate) fn availability_ends_when_phi_reaches_the_threshold() {
 #[test]
 fn monitors_for_an_interval_suspect_only_a_crashed_peer() {
     for interval in [SECOND / 10, SECOND * 4 * 3600] {
-        let mut lab: Lab<Monitor<Normal>> = Lab::new();
-        for (id, peer) in [(NodeId(1), NodeId(2)), (NodeId(2), NodeId(1))] {
-            lab.start(id, Config::for_interval(id, interval).unwrap()).unwrap();
-            lab.submit(id, Command::Watch { peer, duty: Duty::Both });
-        }
+        let mut lab = started_lab(&Config::for_interval(NodeId(1), interval).unwrap());
 
         lab.run(600 * interval);
         assert_eq!(lab.node(NodeId(1)).unwrap().counts().reached, 0, "{interval:?}");
@@ -84,11 +82,7 @@ fn monitors_for_an_interval_suspect_only_a_crashed_peer() {
 #[test]
 pub(crate) fn default_monitors_with_the_same_model_trust_each_other() {
     let model = Normal::for_interval(SECOND / 10).unwrap();
-    let mut lab: Lab<Monitor<Normal>> = Lab::new();
-    for (id, peer) in [(NodeId(1), NodeId(2)), (NodeId(2), NodeId(1))] {
-        lab.start(id, Config::new(id, model, vec![Threshold::default()])).unwrap();
-        lab.submit(id, Command::Watch { peer, duty: Duty::Both });
-    }
+    let mut lab = started_lab(&Config::new(NodeId(1), model, vec![Threshold::default()]));
 
     lab.run(60 * SECOND);
     assert_eq!(lab.node(NodeId(1)).unwrap().counts().reached, 0);

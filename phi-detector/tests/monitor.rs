@@ -1,6 +1,6 @@
 //! The monitor, by itself and in simulated clusters under every fault of the fault model.
 
-mod cluster;
+pub(crate) mod cluster;
 mod extra;
 mod invariants;
 mod one_node;

@@ -15,6 +15,7 @@ use bytes::Bytes;
 use quorate_machine::{Lab, NodeId, Rng, Time};
 use quorate_replication::store::{Command, Config, Copies, Event, Record, Store};
 use quorate_sim::depth;
+use quorate_subjects::replication::store::started_lab;
 
 use self::ledger::{Change, Ledger, Reached};
 use crate::lab::{Envelope, any, nobody};
@@ -68,11 +69,8 @@ impl Run {
             config.give_up_after = millis(400);
         }
 
-        let mut lab = Lab::with_seed(seed);
+        let mut lab = started_lab(seed, config.members.iter().map(|id| Config { id: *id, ..config.clone() }));
         lab.lose(|_, _, _| true);
-        for id in &config.members {
-            lab.start(*id, Config { id: *id, ..config.clone() }).expect("a valid node");
-        }
 
         let ledger = Ledger::new(seed, config);
         Self {

@@ -5,8 +5,9 @@ use core::time::Duration;
 use quorate_machine::NodeId;
 use quorate_replication::{
     Seen,
-    store::{Config, Copies, Message, Refusal, Store},
+    store::{Config, Copies, Message, Refusal},
 };
+use quorate_subjects::replication::store::started_lab;
 
 use crate::lab::{KEYS, Lab, get, got, nobody, put, refusal, stored};
 
@@ -320,11 +321,8 @@ pub(crate) fn a_purge_does_not_complete_an_open_read() {
 fn tombstones_are_purged_although_an_inbox_is_never_empty() {
     let millis = Duration::from_millis;
     let ids = [1, 2, 3].map(NodeId);
-    let mut lab = quorate_machine::Lab::<Store>::new();
+    let mut lab = started_lab(0, ids.map(|id| Config::new(id, ids)));
     lab.delay(move |from, to, _| if from.0 + to.0 == 3 { millis(80) } else { millis(5) });
-    for id in ids {
-        lab.start(id, Config::new(id, ids)).expect("a valid node");
-    }
     lab.run(millis(1_000));
 
     // Each node deletes a key every 10 ms, and always has pending reads.

@@ -7,6 +7,7 @@ use quorate_machine::{Durable, NodeId};
 use quorate_replication::store::{
     Command, Config, Copies, Image, Message, Record, RecordError, RecoverError, Refusal, Store,
 };
+use quorate_subjects::replication::store::started_lab;
 
 use crate::lab::{Envelope, Lab, RESENT_PUSH, asks_for_next_part, get, got, nobody, put, refusal, stored};
 
@@ -239,10 +240,7 @@ pub(crate) fn the_early_pushes_of_a_lost_disk_are_freed_under_load() {
     let ids = [0, 1, 2].map(NodeId);
     let [_, writer, wiped] = ids;
     let write = |key: &str| put(key.to_owned(), Some("value"), Copies::One, &nobody());
-    let mut lab = quorate_machine::Lab::<Store>::new();
-    for id in ids {
-        lab.start(id, Config::new(id, ids)).expect("the defaults are valid");
-    }
+    let mut lab = started_lab(0, ids.map(|id| Config::new(id, ids)));
     lab.run(1_000 * MILLI);
 
     let value = Bytes::from(vec![7; 600]);

@@ -9,6 +9,7 @@ use quorate_replication::{
     Clock, Origin, Seen,
     store::{Command, Config, Copies, Event, Image, Message, Record, RecoverError, Refusal, Status, Store},
 };
+use quorate_subjects::replication::store::started_lab;
 
 /// While no time passes, at most this many more messages may be in flight. Otherwise a delivery might never end.
 const CAUSED_MAX: usize = 5_000;
@@ -48,9 +49,16 @@ impl Lab {
     }
 
     pub(crate) fn with(nodes: u64, change: impl Fn(&mut Config)) -> Self {
+        let mut configs = BTreeMap::new();
+        for id in 1..=nodes {
+            let mut config = Config::new(NodeId(id), (1..=nodes).map(NodeId));
+            change(&mut config);
+            configs.insert(id, config);
+        }
+
         let mut lab = Self {
-            net: quorate_machine::Lab::new(),
-            configs: BTreeMap::new(),
+            net: started_lab(0, configs.values().cloned()),
+            configs,
             flight: vec![],
             events: vec![],
             awaited: BTreeMap::new(),
@@ -59,11 +67,9 @@ impl Lab {
         };
         lab.net.lose(|_, _, _| true);
         for id in 1..=nodes {
-            let mut config = Config::new(NodeId(id), (1..=nodes).map(NodeId));
-            change(&mut config);
-            lab.configs.insert(id, config);
-            lab.restart(id);
+            lab.net.delay_disk(NodeId(id), Duration::ZERO);
         }
+        lab.work(Duration::ZERO);
         lab.meet(&lab.all());
         lab
     }

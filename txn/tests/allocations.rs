@@ -5,10 +5,11 @@ mod driver;
 
 use std::{alloc::System, collections::BTreeMap, process::ExitCode};
 
-use quorate_machine::{Lab, NodeId};
+use quorate_machine::NodeId;
 use quorate_sim::harness::{run_tests, test};
+use quorate_subjects::txn::commit::started_lab;
 use quorate_txn::{
-    commit::{self, Commit},
+    commit,
     saga::{
         Plan, SagaId, Step,
         executor::{Act, Command, Job, Script},
@@ -99,9 +100,7 @@ fn former_participants_do_not_accumulate() {
     let mut config = commit::Config::new(FIRST.node);
     config.vote_timeout = config.resend_after * 3 / 2;
     config.cooperative_termination = false;
-    let mut lab = Lab::<Commit>::new();
-    lab.start(config.id, config.clone()).expect("an empty disk");
-    lab.submit(config.id, commit::Command::CreateWal);
+    let mut lab = started_lab([config.clone()]);
 
     let shares = (2..).take(PARTICIPANTS).map(|id| (NodeId(id), "".into())).collect();
     lab.submit(config.id, commit::Command::Begin { shares });

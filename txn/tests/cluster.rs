@@ -1,29 +1,7 @@
-//! Nodes of two-phase commit in a lab.
+//! Settings, commands and participants for the tests of two-phase commit.
 
 use quorate_machine::{Durable, Lab, NodeId};
-use quorate_txn::commit::{Command, Commit, Config, Event, Image, Vote, Wal, WalId};
-
-/// The id of each WAL that [`new_disk`] returns.
-pub(crate) const WAL: WalId = WalId(0x0123_4567_89ab_cdef);
-
-/// A disk whose WAL has just been created.
-pub(crate) fn new_disk(node: NodeId) -> Image {
-    Image { own: Some(Wal { node, id: WAL }), ..Image::default() }
-}
-
-/// Starts a node for the first time.
-pub(crate) fn start_new(lab: &mut Lab<Commit>, config: Config) {
-    lab.replace_disk(config.id, new_disk(config.id));
-    lab.start(config.id, config).expect("a new disk");
-}
-
-pub(crate) fn lab_of(configs: impl IntoIterator<Item = Config>) -> Lab<Commit> {
-    let mut lab = Lab::new();
-    for config in configs {
-        start_new(&mut lab, config);
-    }
-    lab
-}
+use quorate_txn::commit::{Command, Commit, Config, Event, Image, Vote};
 
 /// The settings of a node that forgets each transaction as early as it may.
 pub(crate) fn forgetful(id: NodeId) -> Config {

@@ -6,9 +6,8 @@ use std::collections::BTreeMap;
 
 use quorate_machine::{Durable, Effect, Lab, NodeId, Rng, Seed, Stepper, Time};
 use quorate_sim::depth;
+use quorate_subjects::txn::commit::started_lab;
 use quorate_txn::commit::{Command, Commit, Config, Event, Outcome, Txn, Vote};
-
-use crate::cluster::start_new;
 
 const NODES: [NodeId; 3] = [NodeId(1), NodeId(2), NodeId(3)];
 
@@ -75,10 +74,7 @@ fn a_restart_keeps_every_promise_and_every_decision() {
     let mut commits = 0;
     for seed in depth::seeds(200) {
         let mut rng = Rng::new(seed);
-        let mut lab = Lab::<Commit>::with_seed(seed);
-        for id in NODES {
-            start_new(&mut lab, Config::new(id));
-        }
+        let mut lab = started_lab(NODES.map(Config::new));
         for _ in 0..4 {
             begin(&mut lab, &mut rng);
         }

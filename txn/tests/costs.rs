@@ -4,9 +4,8 @@ use std::collections::{BTreeMap, VecDeque};
 
 use bytes::Bytes;
 use quorate_machine::{Durable, Effect, Input, InputOf, Machine, NodeId, OutboxOf, Seed, Tag, Time};
+use quorate_subjects::txn::commit::new_disk;
 use quorate_txn::commit::{Command, Commit, Config, Event, Outcome, Vote};
-
-use crate::cluster::new_disk;
 
 #[derive(Debug, Default, PartialEq, Eq)]
 struct Cost {

@@ -3,6 +3,7 @@
 use core::time::Duration;
 
 use quorate_machine::{Durable, Effect, Lab, NodeId, Seed, Stepper, Ticket, Time};
+use quorate_subjects::txn::saga::started_lab;
 use quorate_txn::saga::{
     Config, Image, Key, Plan, Record, RecoverError, Refusal, Report, SagaId,
     executor::{Command, Event, Executor, Outcome, Run},
@@ -216,8 +217,7 @@ pub(crate) fn time_out(run: &Run) -> Command {
 
 /// A lab with one node, which has been asked to start this many sagas of its first plan.
 pub(crate) fn lab_with_sagas(config: &Config, sagas: usize) -> Lab<Executor> {
-    let mut lab = Lab::new();
-    lab.start(config.id, config.clone()).expect("a valid configuration");
+    let mut lab = started_lab(config.clone());
     for _ in 0..sagas {
         lab.submit(config.id, Command::Start { id: None, plan: config.plans[0].name(), input: "".into() });
     }

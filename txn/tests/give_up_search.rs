@@ -11,10 +11,10 @@ use std::{
 
 use quorate_machine::{Durable, Effect, Input, Lab, Machine, NodeId, Outbox, Rng, Seed, Tag, Time};
 use quorate_sim::depth;
+use quorate_subjects::txn::commit::started_lab;
 use quorate_txn::commit::{Command, Commit, Config, Event, Outcome, Txn, Vote};
 
-use super::cluster::{checkpoint, forgetful};
-use crate::cluster::new_disk;
+use crate::cluster::{checkpoint, forgetful};
 
 const SURVIVORS: [NodeId; 3] = [NodeId(1), NodeId(2), NodeId(3)];
 const LOST: NodeId = NodeId(4);
@@ -38,14 +38,13 @@ struct Cluster {
 impl Cluster {
     fn new(seed: u64) -> Self {
         let mut cluster = Self {
-            lab: Lab::with_seed(seed),
+            lab: started_lab(SURVIVORS.into_iter().chain([LOST]).map(Config::new)),
             rng: Rng::new(seed),
             undecided: BTreeMap::new(),
             voted_no: BTreeSet::new(),
             outcomes: BTreeMap::new(),
         };
         for id in SURVIVORS.into_iter().chain([LOST]) {
-            cluster.lab.replace_disk(id, new_disk(id));
             cluster.start(id);
         }
 

@@ -7,7 +7,8 @@ use std::{
     sync::{Arc, Mutex},
 };
 
-use quorate_txn::saga::executor::{Act, Config, Job, Key, Lab, NotDone, Script};
+use quorate_subjects::txn::saga::started_lab;
+use quorate_txn::saga::executor::{Act, Config, Job, Key, NotDone, Script};
 
 use crate::driver::{config, ended, serve};
 
@@ -56,8 +57,7 @@ fn compensate(act: Act<Client, i32>, restart_after: Duration) -> Client {
     let script = Script::postcard("order").stage([act]).stage([ship]);
     let config = Config { attempts_max: 3, ..config(script.plan()) };
     let bank = Client::default();
-    let mut lab = Lab::new();
-    lab.start(config.id, config.clone()).expect("an empty disk");
+    let mut lab = started_lab(config.clone());
     lab.submit(config.id, script.begin(None, &30).expect("a number can be stored"));
 
     let mut events = Vec::new();

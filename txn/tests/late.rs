@@ -4,9 +4,10 @@
 use core::{iter, time::Duration};
 
 use quorate_machine::{Lab, NodeId};
+use quorate_subjects::txn::commit::started_lab;
 use quorate_txn::commit::{Body, Command, Commit, Config, Event, Message, Outcome, Txn, Vote};
 
-use super::cluster::{checkpoint, forgetful, lab_of};
+use crate::cluster::{checkpoint, forgetful};
 
 const ASKS: NodeId = NodeId(1);
 const DECIDES: NodeId = NodeId(2);
@@ -15,7 +16,7 @@ const DOWN: NodeId = NodeId(3);
 
 /// `open_max` is the participant's.
 fn lab(open_max: usize) -> Lab<Commit> {
-    let mut lab = lab_of([Config::new(ASKS), Config { open_max, ..Config::new(DECIDES) }]);
+    let mut lab = started_lab([Config::new(ASKS), Config { open_max, ..Config::new(DECIDES) }]);
     events(&mut lab);
     lab
 }
@@ -196,7 +197,7 @@ fn a_transaction_whose_request_was_lost_is_decided_at_any_limit() {
 
 #[test]
 pub(crate) fn a_watermark_from_a_start_that_was_not_durable_changes_no_outcome() {
-    let mut lab = lab_of([Config::new(ASKS), forgetful(DECIDES)]);
+    let mut lab = started_lab([Config::new(ASKS), forgetful(DECIDES)]);
     events(&mut lab);
     lab.submit(ASKS, Command::Begin { shares: vec![(DECIDES, "x".into()), (DOWN, "x".into())] });
     let Some(Event::Prepare { txn, .. }) = events(&mut lab).pop() else { panic!("it takes part") };
@@ -221,7 +222,7 @@ pub(crate) fn a_watermark_from_a_start_that_was_not_durable_changes_no_outcome()
 /// A replaced leader of `on_leader` runs on until it learns of its successor.
 #[test]
 pub(crate) fn a_replaced_coordinator_reports_no_commit_as_aborted() {
-    let mut lab = lab_of([Config::new(ASKS), forgetful(DECIDES)]);
+    let mut lab = started_lab([Config::new(ASKS), forgetful(DECIDES)]);
     events(&mut lab);
     commit_unnoticed(&mut lab);
     let replaced = lab.node(ASKS).expect("it runs").clone();

@@ -3,9 +3,10 @@
 use core::time::Duration;
 
 use quorate_machine::{Lab, NodeId};
+use quorate_subjects::txn::commit::started_lab;
 use quorate_txn::commit::{Body, Command, Commit, Config, Event, Message, Outcome, Refusal};
 
-use super::cluster::{begin_with, checkpoint, comply, lab_of};
+use crate::cluster::{begin_with, checkpoint, comply};
 
 const BEGINS: NodeId = NodeId(1);
 const STAYS: NodeId = NodeId(2);
@@ -29,7 +30,8 @@ fn transact(lab: &mut Lab<Commit>, nodes: &[NodeId]) -> Option<Outcome> {
 #[test]
 pub(crate) fn no_node_waits_for_a_participant_that_was_given_up() {
     for (nodes, outcome) in [(&[STAYS, IS_LOST][..], Some(Outcome::Commit)), (&[IS_LOST], None)] {
-        let mut lab = lab_of([BEGINS, STAYS, IS_LOST].map(|id| Config { open_max: 1, ..Config::new(id) }));
+        let mut lab =
+            started_lab([BEGINS, STAYS, IS_LOST].map(|id| Config { open_max: 1, ..Config::new(id) }));
         lab.lose(|from, to, message: &Message| {
             (from == IS_LOST || to == IS_LOST) && matches!(message.body, Body::Finish(_))
         });
@@ -48,7 +50,7 @@ pub(crate) fn no_node_waits_for_a_participant_that_was_given_up() {
 
 #[test]
 fn giving_up_ends_after_the_transactions_that_it_aborts() {
-    let mut lab = lab_of([Config::new(BEGINS)]);
+    let mut lab = started_lab([Config::new(BEGINS)]);
     let begun = lab.submit(BEGINS, begin_with(&[IS_LOST]));
     lab.run(Duration::from_secs(10));
     lab.take_events();
@@ -62,7 +64,7 @@ fn giving_up_ends_after_the_transactions_that_it_aborts() {
 /// It would forget a commit that it has not applied, and abort its own branch after a restart.
 #[test]
 pub(crate) fn a_node_does_not_give_up_on_itself() {
-    let mut lab = lab_of([Config::new(BEGINS)]);
+    let mut lab = started_lab([Config::new(BEGINS)]);
     lab.run(Duration::from_secs(1));
     lab.take_events();
 

@@ -4,11 +4,12 @@ use core::time::Duration;
 use std::collections::BTreeMap;
 
 use quorate_machine::{Lab, NodeId};
+use quorate_subjects::txn::commit::{WAL, new_disk, started_lab};
 use quorate_txn::commit::{
     Body, Command, Commit, Config, Event, Image, Message, Outcome, RecoverError, Refusal, Txn, WalId,
 };
 
-use crate::cluster::{WAL, begin_with, checkpoint, comply, forgetful, lab_of, new_disk};
+use crate::cluster::{begin_with, checkpoint, comply, forgetful};
 
 const COORDINATOR: NodeId = NodeId(1);
 const DEBIT: NodeId = NodeId(2);
@@ -194,7 +195,7 @@ fn prepare(wal: WalId, number: u64) -> Message {
 
 /// A participant whose messages are lost.
 fn lone_participant() -> Lab<Commit> {
-    let mut lab = lab_of([forgetful(DEBIT)]);
+    let mut lab = started_lab([forgetful(DEBIT)]);
     lab.lose(|_, _, _| true);
     lab.run(MOMENT);
     lab

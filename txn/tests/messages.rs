@@ -3,10 +3,10 @@
 use core::time::Duration;
 
 use quorate_machine::{Lab, NodeId};
+use quorate_subjects::txn::commit::{WAL, started_lab};
 use quorate_txn::commit::{Body, Command, Commit, Config, Event, Message, Outcome, Txn, Vote};
 
-use super::cluster::{begin_with, lab_of};
-use crate::cluster::WAL;
+use crate::cluster::begin_with;
 
 const COORDINATOR: NodeId = NodeId(1);
 /// The only node that runs.
@@ -20,7 +20,7 @@ const ABORT: Body = Body::Finish(Outcome::Abort);
 const COMMIT: Body = Body::Finish(Outcome::Commit);
 
 fn start(config: Config) -> Lab<Commit> {
-    let mut lab = lab_of([config]);
+    let mut lab = started_lab([config]);
     lab.lose(|_, _, _| true);
     lab.run(MOMENT);
     lab

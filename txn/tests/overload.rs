@@ -8,9 +8,8 @@ use quorate_sim::overload::{
     Cluster, Ended, IDS, Limits, Scenario, Transport, Workload, assert_recovers, mean_latency_with_loss,
     scenarios,
 };
+use quorate_subjects::txn::commit::{new_disk, started_lab};
 use quorate_txn::commit::{Body, Command, Commit, Config, Event, Image, Outcome, Vote};
-
-use crate::cluster::{new_disk, start_new};
 
 const SECOND: Duration = Duration::from_secs(1);
 /// The bytes of a payload that needs no lock.
@@ -147,8 +146,7 @@ pub(crate) fn inquiries_cause_few_copies_with_one_stream_per_message() {
 #[test]
 pub(crate) fn the_only_participant_gets_no_inquiry() {
     let [coordinator, participant, _] = IDS;
-    let mut lab = Lab::<Commit>::new();
-    start_new(&mut lab, Config::new(coordinator));
+    let mut lab = started_lab([Config::new(coordinator)]);
     lab.lose(|_, _, _| true);
     for _ in 0..2 {
         lab.submit(coordinator, Command::Begin { shares: vec![(participant, vec![7; 100_000].into())] });

@@ -3,10 +3,10 @@
 use core::time::Duration;
 
 use quorate_machine::{Lab, NodeId};
+use quorate_subjects::txn::commit::{WAL, started_lab};
 use quorate_txn::commit::{Body, Commit, Config, Event, Message, Outcome, Txn};
 
-use super::cluster::{begin_with, checkpoint, comply, forgetful, lab_of};
-use crate::cluster::{WAL, new_disk, start_new};
+use crate::cluster::{begin_with, checkpoint, comply, forgetful};
 
 const COORDINATOR: NodeId = NodeId(1);
 const HEALTHY: NodeId = NodeId(2);
@@ -43,20 +43,14 @@ fn assert_remembers_few(lab: &Lab<Commit>, id: NodeId, first: &[NodeId]) {
     assert!(count < 70, "{id} remembers {count} after {first:?}");
 }
 
-fn start_coordinator(lab: &mut Lab<Commit>, is_cooperative: bool) {
-    let config = Config { cooperative_termination: is_cooperative, ..Config::new(COORDINATOR) };
-    lab.start(COORDINATOR, config).expect("the journal can be read");
+fn coordinator(is_cooperative: bool) -> Config {
+    Config { cooperative_termination: is_cooperative, ..Config::new(COORDINATOR) }
 }
 
 /// `DOWN` votes yes and misses the outcome. Then 200 transactions run without it, across a restart of the
 /// coordinator, which uses no cooperative termination afterwards.
 fn run_without_one(first: &[NodeId], is_cooperative: bool) -> Lab<Commit> {
-    let mut lab: Lab<Commit> = Lab::new();
-    lab.replace_disk(COORDINATOR, new_disk(COORDINATOR));
-    start_coordinator(&mut lab, is_cooperative);
-    for id in [HEALTHY, DOWN] {
-        start_new(&mut lab, Config::new(id));
-    }
+    let mut lab = started_lab([coordinator(is_cooperative), Config::new(HEALTHY), Config::new(DOWN)]);
     lab.lose(|from, to, message: &Message| {
         (from == DOWN || to == DOWN) && matches!(message.body, Body::Finish(_))
     });
@@ -64,7 +58,7 @@ fn run_without_one(first: &[NodeId], is_cooperative: bool) -> Lab<Commit> {
     lab.crash(DOWN);
     for nth in 0..200 {
         if nth == 100 {
-            start_coordinator(&mut lab, false);
+            lab.start(COORDINATOR, coordinator(false)).expect("its own WAL");
         }
         transact(&mut lab, &[COORDINATOR, HEALTHY]);
     }
@@ -85,9 +79,7 @@ pub(crate) fn live_participants_forget_later_transactions() {
 #[test]
 pub(crate) fn a_transaction_begun_at_a_start_holds_back_no_other_participant() {
     for first in [&[COORDINATOR, DOWN][..], &[DOWN]] {
-        let mut lab = lab_of([Config { open_max: 100, ..Config::new(HEALTHY) }]);
-        lab.replace_disk(COORDINATOR, new_disk(COORDINATOR));
-        start_coordinator(&mut lab, false);
+        let mut lab = started_lab([Config { open_max: 100, ..Config::new(HEALTHY) }, coordinator(false)]);
         begin(&mut lab, first);
 
         // These end before the first one times out.
@@ -138,7 +130,7 @@ pub(crate) fn a_participant_that_was_down_is_not_asked_to_forget_the_commit() {
 #[test]
 pub(crate) fn one_phase_transactions_end_while_an_unrelated_participant_is_down() {
     let config = |id| Config { open_max: 20, ..Config::new(id) };
-    let mut lab = lab_of([COORDINATOR, HEALTHY, DOWN].map(config));
+    let mut lab = started_lab([COORDINATOR, HEALTHY, DOWN].map(config));
 
     lab.lose(|_, to, message: &Message| to == DOWN && matches!(message.body, Body::Finish(_)));
     begin(&mut lab, &[HEALTHY, DOWN]);
@@ -167,7 +159,7 @@ fn the_watermark_waits_for_the_last_acknowledgement() {
     // The upper half of a number counts the starts.
     let txn = |nth: u64| Txn { node: COORDINATOR, number: (1 << 32) | nth };
     let watermark = |lab: &Lab<Commit>| lab.node(COORDINATOR).expect("it runs").oldest();
-    let mut lab = lab_of([Config::new(COORDINATOR), forgetful(HEALTHY), Config::new(DOWN)]);
+    let mut lab = started_lab([Config::new(COORDINATOR), forgetful(HEALTHY), Config::new(DOWN)]);
 
     transact(&mut lab, &[HEALTHY, DOWN]);
     assert_eq!(watermark(&lab), txn(2).number);

@@ -2,6 +2,7 @@
 
 use core::time::Duration;
 
+use quorate_subjects::txn::saga::started_lab;
 use quorate_txn::saga::executor::{
     Command, Config, Durable, Event, Executor, Image, Key, Lab, NodeId, Plan, Record, RecoverError, Report,
     Seed, Step,
@@ -12,12 +13,6 @@ const SECOND: Duration = Duration::from_secs(1);
 
 fn config(id: NodeId) -> Config {
     Config::new(id, vec![Plan::new("order").stage([Step::pivot("charge")])])
-}
-
-fn started() -> Lab<Executor> {
-    let mut lab = Lab::new();
-    lab.start(HOST, config(HOST)).expect("a valid configuration");
-    lab
 }
 
 fn start_at(lab: &mut Lab<Executor>, unix_nanos: u64) {
@@ -54,7 +49,7 @@ fn checkpoint(lab: &Lab<Executor>) -> Image {
 
 #[test]
 pub(crate) fn a_node_with_an_empty_disk_repeats_no_key() {
-    let mut lab = started();
+    let mut lab = started_lab(config(HOST));
     let lost = [order(&mut lab), order(&mut lab), order(&mut lab)];
 
     lab.replace_disk(HOST, Image::default());
@@ -93,7 +88,7 @@ fn any_time_gives_a_valid_first_number() {
 
 #[test]
 pub(crate) fn a_wal_rejects_another_id() {
-    let mut lab = started();
+    let mut lab = started_lab(config(HOST));
     let key = order(&mut lab);
 
     let other = NodeId(2);
@@ -105,7 +100,7 @@ pub(crate) fn a_wal_rejects_another_id() {
 
 #[test]
 pub(crate) fn a_checkpoint_keeps_the_id() {
-    let mut lab = started();
+    let mut lab = started_lab(config(HOST));
     assert_eq!(checkpoint(&lab), Image::default());
     order(&mut lab);
     assert_eq!(checkpoint(&lab).node, Some(HOST));

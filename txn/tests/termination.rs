@@ -4,10 +4,10 @@
 use core::time::Duration;
 
 use quorate_machine::{Durable, Effect, Input, Lab, Machine, NodeId, OutboxOf, Seed, Time};
+use quorate_subjects::txn::commit::{WAL, new_disk, started_lab};
 use quorate_txn::commit::{Body, Command, Commit, Config, Event, Message, Outcome, Txn, Vote};
 
-use super::cluster::{begin_with, comply, forgetful, lab_of};
-use crate::cluster::{WAL, new_disk};
+use crate::cluster::{begin_with, comply, forgetful};
 
 const COORDINATOR: NodeId = NodeId(1);
 /// The participant that votes yes, and receives no outcome from the coordinator.
@@ -21,7 +21,7 @@ const FIRST_OF_SECOND_START: u64 = (2 << 32) | 1;
 /// Runs a transaction in which `no_voter` votes no, and [`IN_DOUBT`] receives only the prepare request from the
 /// coordinator. Returns the outcome that it learns from [`INFORMED`].
 fn outcome_of_in_doubt_participant(no_voter: NodeId, restarts_informed: bool) -> Option<Outcome> {
-    let mut lab = lab_of([COORDINATOR, IN_DOUBT, INFORMED].map(Config::new));
+    let mut lab = started_lab([COORDINATOR, IN_DOUBT, INFORMED].map(Config::new));
     lab.lose(|from, to, message: &Message| {
         from != INFORMED && to != INFORMED && !matches!(message.body, Body::Prepare { .. })
     });
@@ -110,8 +110,12 @@ fn outcomes_of(lab: &mut Lab<Commit>, wanted: Txn, millis: u64) -> Vec<(NodeId, 
 /// mark, one participant would forget the commit, and then report an abort to the other.
 #[test]
 pub(crate) fn a_duplicate_vote_does_not_turn_a_commit_into_an_abort() {
-    let mut lab =
-        lab_of([Config::new(COORDINATOR), Config::new(IN_DOUBT), forgetful(INFORMED), Config::new(READER)]);
+    let mut lab = started_lab([
+        Config::new(COORDINATOR),
+        Config::new(IN_DOUBT),
+        forgetful(INFORMED),
+        Config::new(READER),
+    ]);
     lab.lose(|from, to, message| {
         from == COORDINATOR && to == IN_DOUBT && matches!(message.body, Body::Finish(_))
     });

@@ -3,8 +3,8 @@
 use core::time::Duration;
 
 use bytes::Bytes;
-use quorate_machine::Lab;
-use quorate_txn::saga::executor::{Command, Config, Event, Executor, Plan, Report, Run, Step};
+use quorate_subjects::txn::saga::started_lab;
+use quorate_txn::saga::executor::{Command, Config, Event, Plan, Report, Run, Step};
 
 use super::{
     policies::NODE,
@@ -36,8 +36,7 @@ pub(crate) fn a_hung_service_leaves_capacity_for_other_calls() {
     let plans = ["hangs", "works"].map(|name| Plan::new(name).stage([Step::pivot(name)]));
     let config = Config { running_max: 2, ..Config::new(NODE, plans.to_vec()) };
     let call_timeout = config.call_timeout;
-    let mut lab: Lab<Executor> = Lab::new();
-    lab.start(NODE, config).expect("an empty disk");
+    let mut lab = started_lab(config);
     for plan in ["hangs"; 20].into_iter().chain(["works"]) {
         lab.submit(NODE, Command::Start { id: None, plan, input: Bytes::new() });
     }

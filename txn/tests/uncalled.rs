@@ -3,14 +3,14 @@
 use core::time::Duration;
 
 use quorate_machine::{Lab, NodeId};
+use quorate_subjects::txn::saga::started_lab;
 use quorate_txn::saga::executor::{Command, Config, Event, Executor, Plan, Report, Run, Step};
 
 const NODE: NodeId = NodeId(1);
 
 /// A lab whose node has been asked to start a saga of its first plan.
 pub(crate) fn lab_with_saga(config: &Config) -> Lab<Executor> {
-    let mut lab = Lab::new();
-    lab.start(NODE, config.clone()).expect("an empty disk");
+    let mut lab = started_lab(config.clone());
     lab.submit(NODE, Command::Start { id: None, plan: config.plans[0].name(), input: "anna".into() });
     lab
 }

@@ -4,11 +4,12 @@ use std::time::Duration;
 
 use quorate_phi_detector::{
     Detector, Lab, Model, NodeId, Stamp, Threshold, Time,
-    monitor::{Command, Config, Duty, Event, Monitor},
+    monitor::{Config, Event, Monitor},
 };
 use quorate_sim::depth;
 
 use super::models;
+use crate::monitor::cluster::started_lab;
 
 const BEATS: u32 = 40;
 
@@ -96,13 +97,9 @@ fn reached_levels<M: Model + 'static>(lab: &mut Lab<Monitor<M>>) -> Vec<usize> {
 }
 
 fn check_monitor<M: Model + 'static>(model: &M, interval: Duration, stall: Option<Duration>) {
-    let mut lab = Lab::new();
-    for (id, peer) in [(NodeId(1), NodeId(2)), (NodeId(2), NodeId(1))] {
-        let levels = vec![threshold(1.0), Threshold::default()];
-        let config = Config { beat: Some(interval), stall, ..Config::new(id, model.clone(), levels) };
-        lab.start(id, config).unwrap();
-        lab.submit(id, Command::Watch { peer, duty: Duty::Both });
-    }
+    let levels = vec![threshold(1.0), Threshold::default()];
+    let config = Config { beat: Some(interval), stall, ..Config::new(NodeId(1), model.clone(), levels) };
+    let mut lab = started_lab(&config);
 
     let label = format!("{model:?} at {interval:?}, stall: {stall:?}");
     lab.run(interval * 10 + interval / 2);

@@ -6,6 +6,7 @@ pub mod curves;
 mod driver;
 mod invariants;
 mod keys;
+mod lab;
 mod model;
 mod samples;
 mod steady;
@@ -21,12 +22,15 @@ use quorate_sim::{
     generate,
 };
 
-pub use self::driver::Driven;
 use self::{
     bridged::{FewFalsePositives, is_bridged},
     invariants::{Agreement, Broadcasts, Events, MatchesModel, NoFalsePositives},
     keys::Keys,
     steady::{Detected, Steady, Traffic},
+};
+pub use self::{
+    driver::Driven,
+    lab::{start_member, started_lab},
 };
 use crate::streams;
 

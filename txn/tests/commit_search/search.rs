@@ -8,11 +8,11 @@ use std::{array, rc::Rc};
 
 use foldhash::fast::FixedState;
 use indexmap::IndexMap;
+use quorate_subjects::txn::commit::new_disk;
 use quorate_txn::commit::{Outcome, Record};
 
 use super::process::{Action, BACKOFF_MAX, Caller, Envelope, Process};
 use super::{A, B, C, DOWN, Scope};
-use crate::cluster::new_disk;
 
 /// A search that finds more states than this fails.
 const STATES_MAX: usize = 12_000_000;

@@ -9,6 +9,8 @@ use quorate_vclock::{
     broadcast::{Broadcast, Command, Config, Content, Event, Image, Message, Origin},
 };
 
+use super::group::started_lab;
+
 const MEMBERS: [NodeId; 4] = [NodeId(1), NodeId(2), NodeId(3), NodeId(4)];
 const SURVIVORS: [NodeId; 3] = [NodeId(1), NodeId(2), NodeId(3)];
 const DEAD: NodeId = NodeId(4);
@@ -36,12 +38,12 @@ struct Group {
 
 impl Group {
     fn new(change: impl Fn(&mut Config)) -> Self {
-        let mut group = Self { lab: Lab::new(), emitted: BTreeMap::new() };
-        for id in MEMBERS {
-            let mut config = config(id);
-            change(&mut config);
-            group.start(id, config);
+        let mut configs = MEMBERS.map(config);
+        for config in &mut configs {
+            change(config);
         }
+
+        let mut group = Self { lab: started_lab(configs), emitted: BTreeMap::new() };
         group.work(1);
         group
     }
@@ -284,15 +286,13 @@ pub(crate) fn full_stores_accept_a_removal_and_then_empty() {
 fn full_stores_drain_if_the_clocks_exceed_the_limit_of_origins() {
     const SMALLEST_STORE: usize = 2_112;
     let ids: Vec<_> = (1..=8).map(NodeId).collect();
-    let mut lab = Lab::<Broadcast>::new();
-    for id in &ids {
-        let mut config = Config::new(*id, ids.clone());
-        config.payload_bytes_max = 8;
-        config.store_bytes_max = SMALLEST_STORE;
-        config.members_max = ids.len();
-        config.origins_max = 1;
-        lab.start(*id, config).unwrap();
-    }
+    let mut lab = started_lab(ids.iter().map(|id| Config {
+        payload_bytes_max: 8,
+        store_bytes_max: SMALLEST_STORE,
+        members_max: ids.len(),
+        origins_max: 1,
+        ..Config::new(*id, ids.clone())
+    }));
     let compact_for = |lab: &mut Lab<Broadcast>, seconds| {
         for _ in 0..seconds {
             for id in &ids {

@@ -16,9 +16,15 @@ use quorate_vclock::{
     broadcast::{Broadcast, Command, Config, Event, Message, Origin},
 };
 
+use super::group::started_lab;
+
 const SECOND: Duration = Duration::from_secs(1);
 const SENDER: NodeId = IDS[0];
 const RECEIVER: NodeId = IDS[2];
+
+fn config(id: NodeId) -> Config {
+    Config::new(id, IDS.into())
+}
 
 /// A write succeeds when another member delivers it.
 #[derive(Default)]
@@ -30,7 +36,7 @@ impl Workload for Causal {
     type Node = Broadcast;
 
     fn start(&mut self, lab: &mut Lab<Broadcast>, id: NodeId) {
-        lab.start(id, Config::new(id, IDS.into())).expect("valid settings");
+        lab.start(id, config(id)).expect("valid settings");
     }
 
     fn write(&mut self, lab: &mut Lab<Broadcast>, id: NodeId, _: usize, payload: Bytes) -> Option<Tag> {
@@ -81,16 +87,9 @@ fn a_group_recovers_on_any_transport() {
     }
 }
 
-fn start_group(mut lab: Lab<Broadcast>) -> Lab<Broadcast> {
-    for id in IDS {
-        Causal::default().start(&mut lab, id);
-    }
-    lab
-}
-
 /// The 99th percentile of the time until a member delivers a message, if links without delay lose a fifth.
 fn delivery_with_loss(seed: u64) -> Duration {
-    let mut lab = start_group(Lab::new());
+    let mut lab = started_lab(IDS.map(config));
     let mut rng = Rng::new(seed);
     lab.lose(move |_, _, _| rng.below(5) == 0);
 
@@ -170,7 +169,7 @@ pub(crate) fn a_burst_does_not_overflow_the_send_queue() {
 
 #[test]
 pub(crate) fn digests_omit_messages_that_wait_for_the_send_window() {
-    let mut lab = start_group(Lab::new());
+    let mut lab = started_lab(IDS.map(config));
     lab.run(SECOND);
 
     lab.lose(|_, _, _| true);
@@ -230,7 +229,7 @@ fn full_windows_drain_despite_loss_and_restarts() {
 /// The link from the sender carries two messages per second, and none of them is lost.
 #[test]
 pub(crate) fn a_slow_link_is_bypassed() {
-    let mut lab = start_group(Lab::new());
+    let mut lab = started_lab(IDS.map(config));
     lab.run(SECOND);
 
     lab.lose(|from, to, _| from == SENDER && to == RECEIVER);
@@ -300,7 +299,7 @@ pub(crate) fn the_lost_end_of_a_burst_arrives_within_two_intervals() {
 
 /// Returns how many requests a member sends in 0.8 s after its first one, which all are lost.
 fn repeated_requests(has_earlier_message: bool) -> usize {
-    let mut lab = start_group(Lab::new());
+    let mut lab = started_lab(IDS.map(config));
     if has_earlier_message {
         lab.submit(SENDER, Command::Broadcast("earlier".into()));
     }
@@ -358,7 +357,7 @@ pub(crate) fn a_group_recovers_from_a_burst_that_digests_overtake() {
 /// sending. Returns by how many messages the receiver lags a second later.
 fn lag_with_duplicates(delay: Duration) -> u64 {
     const STEP: Duration = Duration::from_millis(5);
-    let mut lab = start_group(Lab::new());
+    let mut lab = started_lab(IDS.map(config));
     lab.run(SECOND);
 
     // The loop carries the messages.
@@ -399,9 +398,8 @@ fn a_loss_is_repaired_although_every_message_arrives_twice() {
 
 /// Starts a group in which the receiver misses 200 messages, and will lose a part of the second response too.
 fn after_an_outage(latency: Duration) -> Lab<Broadcast> {
-    let mut lab = Lab::new();
+    let mut lab = started_lab(IDS.map(config));
     lab.delay(move |_, _, _| latency);
-    let mut lab = start_group(lab);
     lab.run(SECOND);
     lab.submit(SENDER, Command::Broadcast("earlier".into()));
     lab.run(latency);

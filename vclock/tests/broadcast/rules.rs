@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
-use quorate_machine::{Durable, Effect, Input, Lab, Machine, NodeId, OutboxOf, Seed, Tag, Time};
+use quorate_machine::{Durable, Effect, Input, Machine, NodeId, OutboxOf, Seed, Tag, Time};
 use quorate_sim::harness;
 use quorate_vclock::{
     Dot, DotRange, VClock,
@@ -12,6 +12,8 @@ use quorate_vclock::{
         RecoverError, Refusal, Snapshot, Want,
     },
 };
+
+use super::group::started_lab;
 
 pub(crate) const ONE: NodeId = NodeId(1);
 pub(crate) const TWO: NodeId = NodeId(2);
@@ -496,15 +498,13 @@ pub(crate) fn a_snapshot_from_before_the_first_wake_is_not_followed_by_its_own_m
 
 #[test]
 pub(crate) fn a_broadcast_after_a_lost_disk_is_delivered() {
-    let start = |lab: &mut Lab<Broadcast>, id| lab.start(id, Config::new(id, vec![ONE, TWO])).expect("valid");
-    let mut lab = Lab::new();
-    start(&mut lab, ONE);
-    start(&mut lab, TWO);
+    let config = |id| Config::new(id, vec![ONE, TWO]);
+    let mut lab = started_lab([ONE, TWO].map(config));
     lab.submit(ONE, say("before"));
     lab.run(Duration::from_secs(1));
 
     lab.replace_disk(ONE, Image::default());
-    start(&mut lab, ONE);
+    lab.start(ONE, config(ONE)).expect("valid settings");
     lab.submit(ONE, say("after"));
     lab.run(Duration::from_secs(1));
 

@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use quorate_consistency::spec::Spec;
-use quorate_machine::{Effect, NodeId, Rng, Tag};
+use quorate_machine::{Effect, Lab, NodeId, Rng, Tag};
 use quorate_replication::{
     Dot, Origin, Seen,
     store::{Command, Config, Copies, Event, Record, Refusal, Store, Version},
@@ -28,6 +28,15 @@ use self::{
     values::ValuesMatchClock,
 };
 use crate::streams;
+
+/// A lab in which each node has started with an empty disk. No time has passed yet.
+pub fn started_lab(seed: u64, configs: impl IntoIterator<Item = Config>) -> Lab<Store> {
+    let mut lab = Lab::with_seed(seed);
+    for config in configs {
+        lab.start(config.id, config).expect("valid settings");
+    }
+    lab
+}
 
 /// Nodes of a store, each with clients.
 #[derive(Clone, Copy, Debug)]
