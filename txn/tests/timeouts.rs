@@ -6,10 +6,7 @@ use bytes::Bytes;
 use quorate_subjects::txn::saga::started_lab;
 use quorate_txn::saga::executor::{Command, Config, Event, Plan, Report, Run, Step};
 
-use super::{
-    policies::NODE,
-    uncalled::{lab_with_saga, next_run},
-};
+use super::{driver::lab_with_sagas, policies::NODE, uncalled::next_run};
 
 #[test]
 fn a_timeout_counts_from_the_start_of_its_own_call() {
@@ -17,7 +14,7 @@ fn a_timeout_counts_from_the_start_of_its_own_call() {
     let call_timeout = Duration::from_secs(30);
     let retry_after = Duration::from_secs(1);
     let config = Config { call_timeout, retry_after, ..Config::new(NODE, vec![trip]) };
-    let mut lab = lab_with_saga(&config);
+    let mut lab = lab_with_sagas(&config, 1);
 
     let flight = next_run(&mut lab).expect("a call");
     let booked = Command::Report { key: flight.key, report: Report::Done(Bytes::new()) };

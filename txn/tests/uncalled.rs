@@ -2,18 +2,10 @@
 
 use core::time::Duration;
 
-use quorate_machine::{Lab, NodeId};
-use quorate_subjects::txn::saga::started_lab;
+use quorate_machine::Lab;
 use quorate_txn::saga::executor::{Command, Config, Event, Executor, Plan, Report, Run, Step};
 
-const NODE: NodeId = NodeId(1);
-
-/// A lab whose node has been asked to start a saga of its first plan.
-pub(crate) fn lab_with_saga(config: &Config) -> Lab<Executor> {
-    let mut lab = started_lab(config.clone());
-    lab.submit(NODE, Command::Start { id: None, plan: config.plans[0].name(), input: "anna".into() });
-    lab
-}
+use super::{driver::lab_with_sagas, policies::NODE};
 
 pub(crate) fn next_run(lab: &mut Lab<Executor>) -> Option<Run> {
     loop {
@@ -31,7 +23,7 @@ fn report(lab: &mut Lab<Executor>, run: &Run, report: Report) {
 fn a_restart_after_the_last_compensation_does_not_go_on_with_the_next_stage() {
     let plan = Plan::new("trip").stage([Step::undoable("hotel")]).stage([Step::pivot("pay")]);
     let config = Config { attempts_max: 1, ..Config::new(NODE, vec![plan]) };
-    let mut lab = lab_with_saga(&config);
+    let mut lab = lab_with_sagas(&config, 1);
     for answer in [Report::Unknown("no response".into()), Report::Done("".into())] {
         let run = next_run(&mut lab).expect("a call");
         assert_eq!(run.step, "hotel");
@@ -47,7 +39,7 @@ fn a_restart_after_the_last_compensation_does_not_go_on_with_the_next_stage() {
 fn a_step_that_waits_for_its_turn_is_not_compensated() {
     let steps = ["flight", "hotel", "car"].map(Step::undoable);
     let config = Config { running_max: 1, ..Config::new(NODE, vec![Plan::new("trip").stage(steps)]) };
-    let mut lab = lab_with_saga(&config);
+    let mut lab = lab_with_sagas(&config, 1);
     let mut called = Vec::new();
     while let Some(run) = next_run(&mut lab) {
         lab.run(Duration::from_millis(10)); // the report before is on disk
