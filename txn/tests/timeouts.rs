@@ -3,13 +3,10 @@
 use core::time::Duration;
 
 use bytes::Bytes;
-use quorate_machine::Lab;
-use quorate_txn::saga::executor::{Command, Config, Event, Executor, Plan, Report, Run, Step};
+use quorate_subjects::txn::saga::started_lab;
+use quorate_txn::saga::executor::{Command, Config, Event, Plan, Report, Run, Step};
 
-use super::{
-    policies::NODE,
-    uncalled::{lab_with_saga, next_run},
-};
+use super::{driver::lab_with_sagas, policies::NODE, uncalled::next_run};
 
 #[test]
 fn a_timeout_counts_from_the_start_of_its_own_call() {
@@ -17,7 +14,7 @@ fn a_timeout_counts_from_the_start_of_its_own_call() {
     let call_timeout = Duration::from_secs(30);
     let retry_after = Duration::from_secs(1);
     let config = Config { call_timeout, retry_after, ..Config::new(NODE, vec![trip]) };
-    let mut lab = lab_with_saga(&config);
+    let mut lab = lab_with_sagas(&config, 1);
 
     let flight = next_run(&mut lab).expect("a call");
     let booked = Command::Report { key: flight.key, report: Report::Done(Bytes::new()) };
@@ -36,8 +33,7 @@ pub(crate) fn a_hung_service_leaves_capacity_for_other_calls() {
     let plans = ["hangs", "works"].map(|name| Plan::new(name).stage([Step::pivot(name)]));
     let config = Config { running_max: 2, ..Config::new(NODE, plans.to_vec()) };
     let call_timeout = config.call_timeout;
-    let mut lab: Lab<Executor> = Lab::new();
-    lab.start(NODE, config).expect("an empty disk");
+    let mut lab = started_lab(config);
     for plan in ["hangs"; 20].into_iter().chain(["works"]) {
         lab.submit(NODE, Command::Start { id: None, plan, input: Bytes::new() });
     }
