@@ -95,6 +95,12 @@ pub enum Command {
     /// Ends in [`Event::Done`] immediately. [`Event::Role`] reports the winner.
     #[doc(alias = "elect")]
     Campaign,
+    /// Sets the highest index that this node acknowledges as a follower, or lifts that limit. A lower acknowledgement is
+    /// always safe, and the leader's window then limits what it sends. A restart lifts the limit too.
+    ///
+    /// Ends in [`Event::Done`] immediately. For `quorate-replica`; not part of the public API.
+    #[doc(hidden)]
+    LimitAcknowledgements(Option<Index>),
 }
 
 /// One edit of the membership, for [`Command::ChangeMembership`].
