@@ -256,7 +256,7 @@ impl<S: Replicated, Q: Query<S::State>> Protocol<S, Q> {
         }
 
         // Raft removes all entries up to the marker of a persistent state machine.
-        let limit = if self.catch_up.is_some() { self.replicated() } else { Index(u64::MAX) };
+        let limit = if self.kind.is_database() { self.replicated() } else { Index(u64::MAX) };
         self.admin.compactions.push((tag, deliverable(&self.raft).min(limit)));
         self.release_compactions(out);
         self.write_snapshot_if_due();

@@ -101,7 +101,7 @@ impl<R, A> Completions<R, A> {
         }
 
         // The backpressure of a persistent state machine depends on its progress.
-        self.is_awaited = node.catch_up.is_some()
+        self.is_awaited = node.kind.is_database()
             || !node.pending.barriers.is_empty()
             || !node.admin.ready_checks.is_empty()
             || node.admin.has_compactions()

@@ -152,8 +152,7 @@ impl<S, Q> Protocol<S, Q> {
             };
 
         // A stream may stay open after the follower has returned to the log.
-        let has_stream = self.catch_up.as_ref().is_some_and(|catch_up| catch_up.streams_to(id));
-        let gets_rows = has_stream && matched.next() < status.first;
+        let gets_rows = self.kind.streams_to(id) && matched.next() < status.first;
         Some(MemberProgress {
             match_index: matched.0,
             lag: status.committed.distance_from(matched),

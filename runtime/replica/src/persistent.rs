@@ -35,6 +35,7 @@ mod setup;
 mod sink;
 mod source;
 mod spool;
+mod state_kind;
 mod state_machine;
 mod task;
 
@@ -54,8 +55,8 @@ pub use self::{
     state_machine::{Persistent, PersistentStateMachine, Rows},
 };
 pub(crate) use self::{
-    catch_up::CatchUp,
     message::{Body, Source},
     sessions::Request,
+    state_kind::StateKind,
     task::{Report, Task},
 };
