@@ -22,8 +22,9 @@ use crate::{
 /// How many writes are timed in the smallest window, if writes are small.
 const SAMPLES_PER_WINDOW: usize = 8;
 
+/// The window of proposed writes, and the queue before it.
 #[derive(Clone, Debug)]
-pub(crate) struct Admission {
+pub(crate) struct Throttle {
     outcome_timeout: Duration,
     /// No write is proposed while this many bytes are in flight.
     window: usize,
@@ -62,7 +63,7 @@ struct Waiting {
     payload: Bytes,
 }
 
-impl Admission {
+impl Throttle {
     pub(crate) fn new(raft: &quorate_raft::Config) -> Self {
         // The leader would not send more than `inflight_bytes_max` anyway.
         let window = raft.inflight_bytes_max.max(raft.batch_bytes_max);
@@ -199,7 +200,7 @@ impl<S: Replicated, Q: Query<S::State>> Protocol<S, Q> {
         let write = Waiting { number, submitted_at: now, payload };
 
         // While there is capacity, no write waits, so this one overtakes none.
-        if self.admission.has_capacity() {
+        if self.throttle.has_capacity() {
             self.propose_admitted(now, write, out);
         } else {
             self.defer(now, write, out);
@@ -213,12 +214,12 @@ impl<S: Replicated, Q: Query<S::State>> Protocol<S, Q> {
 
         if bytes > max {
             self.on_write_refused(now, write.number, write.payload, Refusal::TooLarge { bytes, max }, out);
-        } else if self.admission.in_flight + self.admission.waiting_bytes >= self.config.raft.log_bytes_max {
+        } else if self.throttle.in_flight + self.throttle.waiting_bytes >= self.config.raft.log_bytes_max {
             self.on_write_refused(now, write.number, write.payload, Refusal::Busy, out);
         } else {
-            self.admission.on_full(now);
-            self.admission.waiting_bytes += bytes;
-            self.admission.waiting.push_back(write);
+            self.throttle.on_full(now);
+            self.throttle.waiting_bytes += bytes;
+            self.throttle.waiting.push_back(write);
             self.release_writes(now, out);
         }
     }
@@ -226,21 +227,21 @@ impl<S: Replicated, Q: Query<S::State>> Protocol<S, Q> {
     /// Proposes the waiting writes that fit into the window, and rejects the others if a write is overdue.
     /// It runs after each step of Raft, and so at least once per heartbeat or election timeout.
     pub(crate) fn release_writes(&mut self, now: Time, out: &mut Out<S, Q>) {
-        self.admission.collect_samples(now, &mut self.pending.writes);
+        self.throttle.collect_samples(now, &mut self.pending.writes);
 
-        while let Some(write) = self.admission.pop_leaderless(now) {
+        while let Some(write) = self.throttle.pop_leaderless(now) {
             let refusal = self.raft.waiting().map_or(Refusal::NoLeader, Refusal::Waiting);
             self.on_write_refused(now, write.number, write.payload, refusal, out);
         }
 
-        while self.admission.has_capacity() || self.is_sole_voter() {
-            let Some(write) = self.admission.pop_waiting() else { return };
+        while self.throttle.has_capacity() || self.is_sole_voter() {
+            let Some(write) = self.throttle.pop_waiting() else { return };
             // This may follow a wake, which must leave a later deadline than `now`.
             self.propose_admitted(now.next(), write, out);
         }
 
-        if self.admission.has_leader && self.admission.is_overdue(now) {
-            while let Some(write) = self.admission.pop_waiting() {
+        if self.throttle.has_leader && self.throttle.is_overdue(now) {
+            while let Some(write) = self.throttle.pop_waiting() {
                 self.on_write_refused(now, write.number, write.payload, Refusal::Busy, out);
             }
         }
@@ -254,7 +255,7 @@ impl<S: Replicated, Q: Query<S::State>> Protocol<S, Q> {
     #[inline(always)]
     #[expect(clippy::inline_always, reason = "every write passes here, and the compiler would call it")]
     fn propose_admitted(&mut self, now: Time, write: Waiting, out: &mut Out<S, Q>) {
-        self.admission.on_proposed(now, &write);
+        self.throttle.on_proposed(now, &write);
         self.propose(now, write.number, write.payload, out);
     }
 }
