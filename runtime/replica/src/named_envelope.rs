@@ -1,7 +1,7 @@
 //! The log entry of a command with names.
 //!
-//! It begins like an [envelope](crate::envelope) by position, but its origin ends in a byte that no varint has there, so that
-//! a node of 0.1.13 stops. That byte also says whether the length and the bytes of the
+//! It begins like an [envelope](crate::envelope) by position, but its origin ends in a byte that no varint has there, which
+//! distinguishes the two. That byte also says whether the length and the bytes of the
 //! [initial state](crate::initial_state) precede the command.
 
 use alloc::vec::Vec;

@@ -26,7 +26,7 @@ fn config_of(id: u64, voters: &[u64]) -> Config {
 }
 
 #[test]
-pub(crate) fn a_cluster_of_the_last_release_keeps_its_bytes_even_without_a_command() {
+pub(crate) fn a_cluster_with_the_id_zero_keeps_its_bytes_even_without_a_command() {
     let mut node = Lab::start_by_position(config(), Texts::default());
     node.replay().unwrap();
     node.submit(Command::Compact);

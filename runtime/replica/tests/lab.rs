@@ -128,7 +128,7 @@ pub(crate) fn founded<M: Durable<Image = Image>>(
     lab
 }
 
-/// A disk of 0.1.13. Its node accepts messages with [`Envelope::ZERO`](quorate_raft::Envelope::ZERO).
+/// A disk with the id zero. Its node accepts messages with [`Envelope::ZERO`](quorate_raft::Envelope::ZERO).
 pub(crate) fn image_without_id() -> Image {
     Image { incarnation: 1, ..Image::default() }
 }
@@ -165,7 +165,7 @@ impl<S: StateMachine<Reply: Debug>> Lab<S> {
         Self::recover(config, state, founded_image(NodeId(1), [NodeId(1)]), 1)
     }
 
-    /// Starts the only node of a cluster that 0.1.13 has created, and which so stores positions.
+    /// Starts the only node of a cluster with the id zero, which stores positions.
     pub(crate) fn start_by_position(config: Config, state: S) -> Self {
         Self::recover(config, state, image_without_id(), 1)
     }

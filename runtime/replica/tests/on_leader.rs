@@ -171,7 +171,7 @@ impl Subject for Cluster {
     }
 
     fn first_image(&self, id: NodeId, plan: &Plan) -> Image {
-        // A cluster of 0.1.13 stores positions, and a new one names.
+        // A cluster with the id zero stores positions, and a new one names.
         if plan.seed % 4 == 1 {
             return image_without_id();
         }

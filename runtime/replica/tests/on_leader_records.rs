@@ -15,7 +15,7 @@ use crate::lab::{founded, founded_image, image_without_id};
 const IDS: [NodeId; 3] = [NodeId(1), NodeId(2), NodeId(3)];
 const SECOND: Duration = Duration::from_secs(1);
 
-/// The disks of a cluster that 0.1.13 has created, which stores positions.
+/// The disks of a cluster with the id zero, which stores positions.
 fn by_position<M: Durable<Image = Image>>(ids: &[NodeId]) -> Lab<M> {
     let mut lab = Lab::new();
     for &id in ids {

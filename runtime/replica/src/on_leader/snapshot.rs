@@ -18,7 +18,7 @@ use crate::{
     named_envelope::other_type,
 };
 
-/// No varint begins with these bytes, so a node of 0.1.13 stops.
+/// No varint begins with these bytes, so no snapshot by position does.
 const NAMES: [u8; 10] = [0xff; 10];
 
 const NOT_ABSORBED: &str = "the state machine's `absorb` rejects a record of its checkpoint";

@@ -6,7 +6,7 @@ use quorate_sim::{Invariant, Node, Subject, View, invariant};
 
 use crate::lab::{EntryKind, kind_of};
 
-/// A cluster of 0.1.13 has only commands by position, whichever node has proposed them, and any other has none.
+/// A cluster with the id zero has only commands by position, whichever node has proposed them, and any other has none.
 pub(crate) fn one_per_cluster<S>(raft: fn(&S::Machine) -> &RaftNode) -> Box<dyn Invariant<S>>
 where
     S: Subject<Machine: quorate_machine::Machine<Record = Record>> + 'static,

@@ -32,7 +32,7 @@ pub(crate) struct Options {
     pub(crate) keeps_state: bool,
     /// A joining node is configured with one member, not with all.
     pub(crate) has_one_contact: bool,
-    /// The initial members have disks of 0.1.13, so the cluster stores positions.
+    /// The initial members have disks with the id zero, so the cluster stores positions.
     has_old_disks: bool,
 }
 
