@@ -3,6 +3,7 @@
 use alloc::{collections::VecDeque, vec::Vec};
 
 use quorate_machine::Tag;
+use quorate_raft::Index;
 
 use crate::{
     job::{Done, Outcome, Progress},
@@ -11,7 +12,7 @@ use crate::{
 
 /// A queue of an applier's results that merges consecutive commands, and knows which results can wait for the
 /// node's next input. For `quorate-service`; not part of the public API.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Completions<R, A> {
     queue: VecDeque<Outcome<R, A>>,
     /// The numbers and tags of writes, in ascending order. Some may have ended.
@@ -27,8 +28,8 @@ pub struct Completions<R, A> {
 /// A result for the caller with this tag, which the applier's thread may deliver.
 #[derive(Debug)]
 pub enum Completed<R, A> {
-    /// The reply to a write. The node emits no event for it.
-    Write(Tag, R),
+    /// The log index of a write, and its reply. The node emits no event for it.
+    Write(Tag, Index, R),
     /// The answer to a query. The node emits it, too.
     Read(A),
 }
@@ -52,7 +53,7 @@ impl<R, A> Completions<R, A> {
                     return None;
                 };
                 self.merge(progress, Some(Tag(number)));
-                Some(Completed::Write(tag, reply))
+                Some(Completed::Write(tag, progress.upto, reply))
             }
             Outcome::Answered(answer) => {
                 self.queue.push_back(Outcome::Answered(answer.clone()));
@@ -91,9 +92,8 @@ impl<R, A> Completions<R, A> {
     pub(crate) fn follow<S, Q>(&mut self, node: &Protocol<S, Q>) {
         let pending = &node.pending.writes;
         let oldest = pending.iter().next().map(|(number, _)| number);
-        while self.writes.front().is_some_and(|(number, _)| oldest.is_none_or(|oldest| *number < oldest)) {
-            self.writes.pop_front();
-        }
+        let has_ended = |(number, _): &mut (Tag, Tag)| oldest.is_none_or(|oldest| *number < oldest);
+        while self.writes.pop_front_if(has_ended).is_some() {}
 
         self.writes.extend(pending.after(self.last).map(|(number, write)| (number, write.tag)));
         if let Some(&(newest, _)) = self.writes.back() {

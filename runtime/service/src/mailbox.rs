@@ -37,7 +37,7 @@ impl<R> Shared<R> {
     /// Queues a result for the node. If a caller waits for it, removes that caller and returns its answer.
     fn complete(&mut self, done: Done<R, Tag>) -> Option<(Caller<R>, Success<R>)> {
         let (tag, success) = match self.completions.push(done)? {
-            Completed::Write(tag, reply) => (tag, Success::Reply(reply)),
+            Completed::Write(tag, _, reply) => (tag, Success::Reply(reply)),
             Completed::Read(tag) => (tag, Success::Done),
         };
         let caller = self.waiting.remove(&tag)?;

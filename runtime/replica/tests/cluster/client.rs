@@ -87,6 +87,7 @@ impl<K: Kind> App<Driven<K>> for Client {
             | Command::TransferLeadership(_)
             | Command::OkToStop(_)
             | Command::CheckReady
+            | Command::ReadBarrier
             | Command::NewCluster
             | Command::ReplaceVoterWal(..)
             | Command::ReplaceLearnerWal(..)

@@ -82,6 +82,10 @@ impl Kind for Late {
         self.replay = Replay::Pending;
     }
 
+    fn reply_as_service(&mut self) {
+        self.enable_mailbox();
+    }
+
     fn has_replayed_before_start(&self) -> bool {
         self.replay == Replay::Done
     }
@@ -104,7 +108,7 @@ impl Kind for Late {
 
     fn sum(&self) -> Option<i64> {
         // While results are on their way, the state is ahead of the node's applied index.
-        self.done.is_empty().then(|| read_sum(self.worker.applier.state()))
+        (!self.has_results()).then(|| read_sum(self.worker.applier.state()))
     }
 
     fn sum_with(&self, seen: Seen) -> Option<i64> {

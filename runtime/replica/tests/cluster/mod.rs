@@ -6,6 +6,7 @@ pub(crate) mod driver;
 pub(crate) mod encodings;
 mod late;
 pub(crate) mod load;
+mod mailbox;
 pub(crate) mod marks;
 pub(crate) mod options;
 pub(crate) mod rescues;
@@ -56,6 +57,9 @@ pub(crate) trait Kind:
 {
     /// Only a detached node can replay its log before its first step.
     fn enable_replay_before_start(&mut self) {}
+
+    /// Only the applier of a detached node can reply to callers itself.
+    fn reply_as_service(&mut self) {}
 
     fn has_replayed_before_start(&self) -> bool {
         false
@@ -207,6 +211,9 @@ impl<K: Kind> Subject for Cluster<K> {
             if has_large_state {
                 node.enable_replay_before_start();
             }
+            if options.replies_as_service {
+                node.reply_as_service();
+            }
             Ok(node)
         };
         (options, Box::new(recover))
@@ -254,6 +261,7 @@ impl<K: Kind> Subject for Cluster<K> {
             (0, Clients::Reconfiguring) if by % 32 == 11 => {
                 Command::ReplaceVoterWal(NodeId(1 + rng.below(5)), "".into())
             }
+            (0, Clients::Reconfiguring) if by % 16 == 13 => Command::ReadBarrier,
             (0, Clients::ReplacingDisks) if !by.is_multiple_of(4) => {
                 Command::ReplaceVoterWal(NodeId(1 + rng.below(3)), "".into())
             }

@@ -34,6 +34,8 @@ pub(crate) struct Options {
     pub(crate) has_one_contact: bool,
     /// The initial members have disks with the id zero, so the cluster stores positions.
     has_old_disks: bool,
+    /// The applier of a detached node replies to callers itself, as in a service.
+    pub(crate) replies_as_service: bool,
 }
 
 impl Options {
@@ -75,6 +77,7 @@ impl Options {
             keeps_state: one_in(4),
             has_one_contact: one_in(2),
             has_old_disks: one_in(3),
+            replies_as_service: one_in(2),
         }
     }
 }

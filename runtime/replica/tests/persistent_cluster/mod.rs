@@ -128,7 +128,12 @@ impl Subject for Cluster {
             }
             let slowest = if cluster == Self::Enduring { 200 } else { 1_000 };
             let pause_max = Duration::from_millis(pick(&mut rng, &[1, slowest]));
-            Node::recover((applier, pause_max), image, seed, now)
+
+            let mut node = Node::recover((applier, pause_max), image, seed, now)?;
+            if options.replies_as_service {
+                node.enable_mailbox();
+            }
+            Ok(node)
         };
         (options, Box::new(recover))
     }
