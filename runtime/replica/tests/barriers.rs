@@ -7,7 +7,7 @@ use quorate_quorum::Voters;
 use quorate_raft::{Body, Message, Role};
 use quorate_replica::{Command, Config, Event, SnapshotError, SnapshotReader, SnapshotWriter, StateMachine};
 
-use crate::{lab::Node, lab::founded};
+use crate::lab::{Node, started_lab};
 
 const IDS: [NodeId; 3] = [NodeId(1), NodeId(2), NodeId(3)];
 const MILLISECOND: Duration = Duration::from_millis(1);
@@ -52,12 +52,11 @@ fn is_read_response(message: &Message) -> bool {
 pub(crate) fn a_barrier_waits_for_the_end_of_a_restore() {
     const WRITES: usize = 50;
 
-    let mut lab = founded(Lab::<Node<List>>::new(), &IDS);
-    for id in IDS {
+    let mut lab: Lab<Node<List>> = started_lab(0, &IDS, |id| {
         let mut raft = quorate_raft::Config::new(id, Voters::majority(IDS).unwrap());
         raft.log_keep_entries = 0;
-        lab.start(id, (Config::new(raft), List::default())).unwrap();
-    }
+        (Config::new(raft), List::default())
+    });
     lab.run(2 * SECOND);
     let leader = IDS.into_iter().find(|id| lab.node(*id).unwrap().role() == Role::Leader).unwrap();
     let reader = IDS.into_iter().find(|id| *id != leader).unwrap();

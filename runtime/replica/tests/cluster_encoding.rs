@@ -13,7 +13,7 @@ use quorate_replica::{
 };
 use serde::{Deserialize, Serialize};
 
-use crate::lab::{EntryKind, Lab, ReadNumber, TextLab, Texts, config, founded, kind_of};
+use crate::lab::{EntryKind, Lab, ReadNumber, TextLab, Texts, config, kind_of, started_lab};
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -83,12 +83,15 @@ pub(crate) fn a_joining_node_waits_for_the_encoding_of_its_cluster() {
 
 #[test]
 pub(crate) fn writes_that_wait_for_the_encoding_are_limited_and_have_no_effect() {
-    let mut config = config_of(1, &[1, 2, 3]);
-    config.raft.proposal_bytes_max = 1_000;
-    config.raft.log_bytes_max = 10_000;
-    config.snapshot_log_bytes_min = 1_000;
-    let mut lab: TextLab = founded(TextLab::new(), &[1, 2, 3].map(NodeId));
-    lab.start(NodeId(1), (config, Texts::default())).unwrap();
+    let mut lab: TextLab = started_lab(0, &[1, 2, 3].map(NodeId), |id| {
+        let mut config = config_of(id.0, &[1, 2, 3]);
+        config.raft.proposal_bytes_max = 1_000;
+        config.raft.log_bytes_max = 10_000;
+        config.snapshot_log_bytes_min = 1_000;
+        (config, Texts::default())
+    });
+    lab.crash(NodeId(2));
+    lab.crash(NodeId(3));
 
     let failures_within = |lab: &mut TextLab, time| {
         lab.run(time);

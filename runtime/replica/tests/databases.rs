@@ -8,12 +8,12 @@ use quorate_quorum::Voters;
 use quorate_replica::{
     Command, Config, Event, Failure, RecoverError, Role,
     detached::{self, Detached},
-    persistent::{Applier, Message, Owner, Persistent, Settings, StreamCounters, initialize},
+    persistent::{Applier, Message, Owner, Persistent, Settings, Setup, StreamCounters, initialize},
 };
 
 use crate::{
     archive::SharedArchive,
-    lab::founded,
+    lab::started_lab,
     ledger::{Ledger, Line},
 };
 
@@ -142,8 +142,6 @@ impl Cluster {
     }
 
     pub(crate) fn with(seed: u64, config: fn(NodeId) -> Config, settings: fn(&mut Settings)) -> Self {
-        let initial = config(NodeId(1)).raft.voters.ids().to_vec();
-        let mut lab = founded(Lab::<Node>::with_seed(seed), &initial);
         let clock = Rc::new(Cell::new(Time::ZERO));
 
         let slow_link_to = Rc::new(Cell::new(None));
@@ -157,10 +155,9 @@ impl Cluster {
             distant: Rc::clone(&distant),
             free_at: BTreeMap::new(),
         };
-        lab.delay(move |from, to, message| links.transmit(from, to, message));
 
         let mut cluster = Self {
-            lab,
+            lab: Lab::new(),
             rng: Rng::new(seed),
             clock,
             appliers: BTreeMap::new(),
@@ -189,13 +186,26 @@ impl Cluster {
             writes: 0,
         };
 
-        for id in 1..=3 {
-            cluster.start(NodeId(id)).unwrap();
+        let initial = config(NodeId(1)).raft.voters.ids().to_vec();
+        cluster.lab = started_lab(seed, &initial, |id| cluster.open_database(id).unwrap());
+        cluster.lab.delay(move |from, to, message| links.transmit(from, to, message));
+
+        for id in [1, 2, 3].map(NodeId).into_iter().filter(|id| !initial.contains(id)) {
+            cluster.start(id).unwrap();
         }
         cluster
     }
 
     pub(crate) fn start(&mut self, id: NodeId) -> Result<(), RecoverError> {
+        let setup = self.open_database(id)?;
+        let started = self.lab.start(id, setup);
+        if started.is_err() {
+            self.appliers.remove(&id);
+        }
+        started
+    }
+
+    fn open_database(&mut self, id: NodeId) -> Result<Setup, RecoverError> {
         let mut config = (self.config)(id);
         let owner = Owner::new("test", id, id.0);
         let closed = self.closed.remove(&id);
@@ -219,9 +229,9 @@ impl Cluster {
             applier = applier.with_archive(|bytes_max| self.archives.entry(id).or_default().open(bytes_max));
         }
 
-        self.lab.start(id, applier.setup())?;
+        let setup = applier.setup();
         self.appliers.insert(id, applier);
-        Ok(())
+        Ok(setup)
     }
 
     /// Kills the process. The database keeps transactions that are not synced, until the power fails.

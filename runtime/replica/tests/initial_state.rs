@@ -15,7 +15,7 @@ use quorate_replica::{
 };
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
-use crate::lab::{EntryKind, Lab, Node, config, founded, kind_of};
+use crate::lab::{EntryKind, Lab, Node, config, kind_of, started_lab};
 
 const MEMBERS: [NodeId; 3] = [NodeId(1), NodeId(2), NodeId(3)];
 const SECOND: Duration = Duration::from_secs(1);
@@ -168,10 +168,7 @@ fn config_of(id: NodeId) -> Config {
 }
 
 fn cluster<S: StateMachine>(state: impl Fn(NodeId) -> S) -> quorate_machine::Lab<Node<S>> {
-    let mut lab = founded(quorate_machine::Lab::new(), &MEMBERS);
-    for id in MEMBERS {
-        lab.start(id, (config_of(id), state(id))).unwrap();
-    }
+    let mut lab = started_lab(0, &MEMBERS, |id| (config_of(id), state(id)));
     lab.run(SECOND);
     lab
 }

@@ -6,7 +6,8 @@ use quorate_machine::{Durable, NodeId};
 use quorate_quorum::Voters;
 use quorate_raft::{ClusterId, Entry, Identity, Image, Peer, Stage, WalId};
 use quorate_replica::{
-    Broken, Command, Config, Event, Query, Replica, SnapshotReader, SnapshotWriter, StateMachine, Unreadable,
+    Broken, Command, Config, Encoding, Event, Query, Replica, SnapshotReader, SnapshotWriter, StateMachine,
+    Unreadable,
 };
 use serde::{Serialize, de::DeserializeOwned};
 
@@ -117,13 +118,30 @@ pub(crate) fn founded_image(id: NodeId, initial: impl IntoIterator<Item = NodeId
     Image { identity: Some(identity), ..Image::default() }
 }
 
-/// Gives these nodes the disks of a cluster that they have just created.
-pub(crate) fn founded<M: Durable<Image = Image>>(
-    mut lab: quorate_machine::Lab<M>,
+/// Starts the `initial` members of a cluster that they have just created. No time has passed in the lab.
+pub(crate) fn started_lab<M: Durable<Image = Image, Error: Debug>>(
+    seed: u64,
     initial: &[NodeId],
+    config: impl FnMut(NodeId) -> M::Config,
 ) -> quorate_machine::Lab<M> {
+    started_lab_storing(Encoding::Names, seed, initial, config)
+}
+
+/// Like [`started_lab`]. A cluster that stores positions has the id zero.
+pub(crate) fn started_lab_storing<M: Durable<Image = Image, Error: Debug>>(
+    encoding: Encoding,
+    seed: u64,
+    initial: &[NodeId],
+    mut config: impl FnMut(NodeId) -> M::Config,
+) -> quorate_machine::Lab<M> {
+    let mut lab = quorate_machine::Lab::with_seed(seed);
     for &id in initial {
-        lab.replace_disk(id, founded_image(id, initial.iter().copied()));
+        let has_id = encoding == Encoding::Names;
+        lab.replace_disk(
+            id,
+            if has_id { founded_image(id, initial.iter().copied()) } else { image_without_id() },
+        );
+        lab.start(id, config(id)).unwrap();
     }
     lab
 }
@@ -162,25 +180,26 @@ pub(crate) struct Lab<S: StateMachine> {
 impl<S: StateMachine<Reply: Debug>> Lab<S> {
     /// Starts the only node of a new cluster.
     pub(crate) fn start(config: Config, state: S) -> Self {
-        Self::recover(config, state, founded_image(NodeId(1), [NodeId(1)]), 1)
+        Self::start_storing(Encoding::Names, config, state)
     }
 
     /// Starts the only node of a cluster with the id zero, which stores positions.
     pub(crate) fn start_by_position(config: Config, state: S) -> Self {
-        Self::recover(config, state, image_without_id(), 1)
+        Self::start_storing(Encoding::Positions, config, state)
     }
 
-    fn recover(config: Config, state: S, image: Image, seed: u64) -> Self {
-        let mut lab = quorate_machine::Lab::with_seed(seed);
-        lab.replace_disk(NodeId(1), image);
-        lab.start(NodeId(1), (config, state)).unwrap();
-        Self { lab, seed }
+    fn start_storing(encoding: Encoding, config: Config, state: S) -> Self {
+        let mut start = Some((config, state));
+        Self { lab: started_lab_storing(encoding, 1, &[NodeId(1)], |_| start.take().unwrap()), seed: 1 }
     }
 
     /// Starts the node again with what is on its disk. `state` is the state before the first command.
     pub(crate) fn restart<T: StateMachine<Reply: Debug>>(mut self, config: Config, state: T) -> Lab<T> {
-        let disk = self.disk().clone();
-        Lab::recover(config, state, disk, self.seed + 1)
+        let seed = self.seed + 1;
+        let mut lab = quorate_machine::Lab::with_seed(seed);
+        lab.replace_disk(NodeId(1), self.disk().clone());
+        lab.start(NodeId(1), (config, state)).unwrap();
+        Lab { lab, seed }
     }
 
     pub(crate) fn disk(&mut self) -> &Image {

@@ -11,7 +11,7 @@ use quorate_replica::{
 };
 use quorate_sim::depth::is_full;
 
-use crate::lab::{TextLab, Texts, founded};
+use crate::lab::{TextLab, Texts, started_lab};
 
 const ID: NodeId = NodeId(1);
 const STATE_BYTES: usize = 140 << 10;
@@ -27,8 +27,8 @@ pub(crate) fn small_commands_do_not_fill_the_log_of_a_large_state() {
     let config = Config { snapshot_log_bytes_min: 64 << 10, ..Config::new(raft) };
     for seed in 0..if is_full() { 3 } else { 1 } {
         // Nodes wait for a random part of the limit.
-        let mut lab = founded(TextLab::with_seed(seed), &[ID]);
-        lab.start(ID, (config.clone(), Texts { count: 0, padding: STATE_BYTES })).unwrap();
+        let mut lab: TextLab =
+            started_lab(seed, &[ID], |_| (config.clone(), Texts { count: 0, padding: STATE_BYTES }));
         for _ in 0..12_000 {
             lab.submit(ID, Command::Write(String::new()));
             lab.run(Duration::from_millis(1));
@@ -128,8 +128,7 @@ struct Load {
 fn assert_all_written(raft: quorate_raft::Config, load: Load) {
     let config =
         on_leader::Config::<Tape> { raft, machine: (), tag_of: |tag| Some(*tag), records_max: 1_000 };
-    let mut lab: Lab<OnLeader<Tape>> = founded(Lab::new(), &[ID]);
-    lab.start(ID, config).unwrap();
+    let mut lab: Lab<OnLeader<Tape>> = started_lab(0, &[ID], |_| config.clone());
     lab.run(Duration::from_secs(3));
 
     for step in 0..load.steps {
@@ -246,8 +245,7 @@ impl Sizes {
         };
         let config = Config { snapshot_log_bytes_min: Self::LOG_BYTES_MAX as u64 / 2, ..Config::new(limits) };
 
-        let mut lab = founded(TextLab::with_seed(7), &[ID]);
-        lab.start(ID, (config, Texts { count: 0, padding: self.padding })).unwrap();
+        let mut lab = started_lab(7, &[ID], |_| (config.clone(), Texts { count: 0, padding: self.padding }));
         lab.run(Duration::from_secs(1));
 
         let entry_overhead = 50;
@@ -269,9 +267,8 @@ pub(crate) fn a_full_log_is_always_compacted() {
 #[test]
 pub(crate) fn a_command_larger_than_the_log_is_rejected_as_too_large() {
     let raft = quorate_raft::Config { log_bytes_max: 10_000, ..raft() };
-    let mut lab = founded(TextLab::new(), &[ID]);
     let config = Config { snapshot_log_bytes_min: 5_000, ..Config::new(raft) };
-    lab.start(ID, (config, Texts { count: 0, padding: 0 })).unwrap();
+    let mut lab: TextLab = started_lab(0, &[ID], |_| (config.clone(), Texts::default()));
     lab.run(Duration::from_secs(1));
     lab.take_events();
     lab.submit(ID, Command::Write("x".repeat(11_000)));
@@ -300,11 +297,7 @@ pub(crate) fn a_node_reports_a_snapshot_that_exceeds_its_limits() {
         (config, Texts { count: 0, padding: 30_000 })
     };
 
-    let mut lab = founded(TextLab::new(), &ids);
-    for id in ids {
-        lab.start(id, config(id, 16)).unwrap();
-    }
-
+    let mut lab: TextLab = started_lab(0, &ids, |id| config(id, 16));
     lab.run(Duration::from_secs(2));
     lab.crash(NodeId(3));
     lab.run(Duration::from_secs(3)); // long enough for an election, if it was the leader
@@ -350,11 +343,7 @@ pub(crate) fn a_node_catches_up_whichever_limit_is_small() {
                 (config, Texts { count: 0, padding: 300 })
             };
 
-            let mut lab = founded(TextLab::new(), &ids);
-            for id in ids {
-                lab.start(id, config(id)).unwrap();
-            }
-
+            let mut lab: TextLab = started_lab(0, &ids, config);
             lab.run(Duration::from_secs(2));
             lab.crash(NodeId(3));
             lab.run(Duration::from_secs(3)); // long enough for an election, if it was the leader
@@ -376,8 +365,7 @@ pub(crate) fn a_state_that_outgrows_the_log_names_the_limit_that_it_needs() {
     for (padding, wanted) in [(4_000, None), (6_000, Some(2 * (6_000 + 17)))] {
         let raft = quorate_raft::Config { log_bytes_max: 10_000, ..raft() };
         let config = Config { snapshot_log_bytes_min: 2_000, ..Config::new(raft) };
-        let mut lab = founded(TextLab::new(), &[ID]);
-        lab.start(ID, (config.clone(), Texts { count: 0, padding })).unwrap();
+        let mut lab: TextLab = started_lab(0, &[ID], |_| (config.clone(), Texts { count: 0, padding }));
         lab.run(Duration::from_secs(1));
         assert!((0..10).all(|_| write_text(&mut lab, 1_000)));
 
@@ -399,11 +387,7 @@ fn a_new_leader_commits_a_tail_that_exceeds_its_followers_limit() {
         (Config { snapshot_log_bytes_min: 5_000, ..Config::new(raft) }, Texts::default())
     };
 
-    let mut lab = founded(TextLab::new(), &ids);
-    for id in ids {
-        lab.start(id, settings(id, 1_000_000)).unwrap();
-    }
-
+    let mut lab: TextLab = started_lab(0, &ids, |id| settings(id, 1_000_000));
     lab.run(Duration::from_secs(2));
 
     let leader = lab.node(ID).unwrap().raft().leader().unwrap();

@@ -7,18 +7,17 @@ use quorate_quorum::Voters;
 use quorate_raft::{Body, Entry, Envelope, Members, Message, Payload, Role};
 use quorate_replica::{Change, Command, Config, Event, Failure};
 
-use crate::lab::{TextLab, Texts, founded};
+use crate::lab::{TextLab, Texts, config, started_lab};
 
 const IDS: [NodeId; 3] = [NodeId(1), NodeId(2), NodeId(3)];
 
 /// Starts three nodes. Returns them with the ids of the leader and of a follower.
 fn start_three_nodes() -> (TextLab, NodeId, NodeId) {
-    let mut lab = founded(TextLab::new(), &IDS);
-    for id in IDS {
+    let mut lab: TextLab = started_lab(0, &IDS, |id| {
         let raft = quorate_raft::Config::new(id, Voters::majority(IDS).unwrap());
         let config = Config { give_up_after: Duration::from_secs(9), ..Config::new(raft) };
-        lab.start(id, (config, Texts::default())).unwrap();
-    }
+        (config, Texts::default())
+    });
 
     lab.run(Duration::from_secs(3));
     let leads = |id: &NodeId| lab.node(*id).is_some_and(|node| node.role() == Role::Leader);
@@ -54,9 +53,7 @@ pub(crate) fn a_change_is_not_retried_after_it_was_undone() {
 #[test]
 fn the_members_are_reported_before_the_caller_of_a_change() {
     let own = NodeId(1);
-    let mut lab = founded(TextLab::new(), &[own]);
-    let raft = quorate_raft::Config::new(own, Voters::majority([own]).unwrap());
-    lab.start(own, (Config::new(raft), Texts::default())).unwrap();
+    let mut lab: TextLab = started_lab(0, &[own], |_| (config(), Texts::default()));
     lab.run(Duration::from_secs(1));
 
     let added =
@@ -78,11 +75,12 @@ fn the_members_are_reported_before_the_caller_of_a_change() {
 fn a_new_cluster_removes_a_member_that_has_stopped_after_its_creation() {
     let all = [1, 2, 3, 4, 5].map(NodeId);
     for caller in IDS {
-        let mut lab = founded(TextLab::new(), &all);
-        for id in IDS {
+        let mut lab: TextLab = started_lab(0, &all, |id| {
             let raft = quorate_raft::Config::new(id, Voters::majority(all).unwrap());
-            lab.start(id, (Config::new(raft), Texts::default())).unwrap();
-        }
+            (Config::new(raft), Texts::default())
+        });
+        lab.crash(NodeId(4));
+        lab.crash(NodeId(5));
         lab.run(Duration::from_secs(3));
 
         let removal = lab.submit(caller, Command::Change(Change { add: vec![], remove: vec![NodeId(5)] }));

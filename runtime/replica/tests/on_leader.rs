@@ -28,7 +28,7 @@ use crate::{
         options::{self, Options},
         sweep,
     },
-    lab::{founded, founded_image, image_without_id},
+    lab::{founded_image, image_without_id, started_lab},
 };
 
 /// Adds numbers. It answers once they are durable, with their sum.
@@ -432,7 +432,7 @@ fn start(lab: &mut Lab<OnLeader<Sum>>, adjust: impl FnOnce(&mut Config<Sum>)) {
 
 /// A node that has run so many times, and has added 1 a hundred times in each.
 fn after_runs(runs: usize) -> Lab<OnLeader<Sum>> {
-    let mut lab = founded(Lab::new(), &[ONLY]);
+    let mut lab = started_lab(0, &[ONLY], |id| config(id, 1));
     for _ in 0..runs {
         start(&mut lab, |_| {});
         lab.run(SECOND);
@@ -511,8 +511,8 @@ fn a_node_that_is_not_a_voter_does_not_start() {
 /// A node of 0.1.13 that is elected with an uncommitted membership entry would never commit it.
 #[test]
 fn the_log_has_no_membership() {
-    let mut lab = founded(Lab::new(), &[ONLY]);
-    start(&mut lab, |config| config.records_max = 4);
+    let mut lab: Lab<OnLeader<Sum>> =
+        started_lab(0, &[ONLY], |id| Config { records_max: 4, ..config(id, 1) });
     lab.run(SECOND);
     for _ in 0..6 {
         lab.submit(ONLY, Command::Machine(1));
@@ -539,16 +539,15 @@ const OLD: [NodeId; 2] = [NodeId(2), NodeId(3)];
 
 /// A cluster with small logs, whose upgraded leader has made the sum odd.
 fn partly_upgraded(records_max: u64) -> Lab<OnLeader<Sum>> {
-    let mut lab = founded(Lab::new(), &MEMBERS);
-    for id in [UPGRADED, OLD[0], OLD[1]] {
+    let mut lab: Lab<OnLeader<Sum>> = started_lab(0, &MEMBERS, |id| {
         let mut config = Config { records_max, ..config(id, 3) };
         config.raft.log_bytes_max = 8_000;
         if id != UPGRADED {
             config.machine.is_old = true;
             config.raft.election_timeout *= 10;
         }
-        lab.start(id, config).expect("a node");
-    }
+        config
+    });
 
     lab.run(SECOND * 5);
     assert_eq!(lab.take_events(), [(UPGRADED, Event::Runs(true))]);
@@ -735,11 +734,7 @@ pub(crate) fn acknowledged_writes_survive_leader_changes() {
 #[test]
 fn nodes_respond_to_the_bytes_of_a_large_message() {
     let ids = [1, 2].map(NodeId);
-    let mut lab: Lab<OnLeader<Sum>> = founded(Lab::new(), &ids);
-    for id in ids {
-        lab.start(id, config(id, 2)).expect("a valid configuration");
-    }
-
+    let mut lab: Lab<OnLeader<Sum>> = started_lab(0, &ids, |id| config(id, 2));
     lab.run(Duration::from_secs(3));
     lab.lose(|_, _, _| true);
     lab.run(Duration::from_millis(100));

@@ -7,21 +7,21 @@ use std::collections::HashMap;
 use quorate_machine::{Durable, Input, InputOf, Lab, Machine, NodeId, OutboxOf, Seed, Time};
 use quorate_quorum::Voters;
 use quorate_raft::{Entry, Image, Payload, Term};
-use quorate_replica::on_leader::{Command, Config, Event, OnLeader, RecordError};
+use quorate_replica::{
+    Encoding,
+    on_leader::{Command, Config, Event, OnLeader, RecordError},
+};
 use serde::{Deserialize, Deserializer, Serialize, de::DeserializeOwned};
 
-use crate::lab::{founded, founded_image, image_without_id};
+use crate::lab::{founded_image, started_lab_storing};
 
 const IDS: [NodeId; 3] = [NodeId(1), NodeId(2), NodeId(3)];
 const SECOND: Duration = Duration::from_secs(1);
 
-/// The disks of a cluster with the id zero, which stores positions.
-fn by_position<M: Durable<Image = Image>>(ids: &[NodeId]) -> Lab<M> {
-    let mut lab = Lab::new();
-    for &id in ids {
-        lab.replace_disk(id, image_without_id());
-    }
-    lab
+/// A node that compacts after each record.
+fn config<M: Durable>(id: NodeId, voters: &[NodeId], machine: M::Config) -> Config<M> {
+    let raft = quorate_raft::Config::new(id, Voters::majority(voters.iter().copied()).unwrap());
+    Config { raft, machine, tag_of: |_| None, records_max: 1 }
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -112,14 +112,8 @@ impl Durable for Writer {
 
 type WriterLab = Lab<OnLeader<Writer>>;
 
-/// Starts or restarts all nodes, and returns the one that runs the instance. They compact after each record.
-fn start(lab: &mut WriterLab, checkpoint: &Record) -> NodeId {
-    for id in IDS {
-        let raft = quorate_raft::Config::new(id, Voters::majority(IDS).unwrap());
-        lab.start(id, Config { raft, machine: checkpoint.clone(), tag_of: |()| None, records_max: 1 })
-            .unwrap();
-    }
-
+/// Waits for an instance, and returns its node.
+fn await_instance(lab: &mut WriterLab) -> NodeId {
     match lab.next_event(10 * SECOND) {
         Some((leader, Event::Runs(true))) => leader,
         other => panic!("the cluster does not start: {other:?}"),
@@ -154,16 +148,21 @@ struct Outcome {
 
 /// Writes a record. Whatever its outcome, the cluster must keep working, before and after a restart.
 fn write_and_restart(record: Record, checkpoint: &Record) -> Outcome {
-    write_and_restart_in(by_position(&IDS), record, checkpoint)
+    write_and_restart_in(Encoding::Positions, record, checkpoint)
 }
 
-fn write_and_restart_in(mut lab: WriterLab, record: Record, checkpoint: &Record) -> Outcome {
-    let leader = start(&mut lab, checkpoint);
+fn write_and_restart_in(encoding: Encoding, record: Record, checkpoint: &Record) -> Outcome {
+    let config = |id| config(id, &IDS, checkpoint.clone());
+    let mut lab = started_lab_storing(encoding, 0, &IDS, config);
+    let leader = await_instance(&mut lab);
     let fate = write(&mut lab, leader, record);
     let error = lab.node(leader).unwrap().last_record_error();
     assert_eq!(write(&mut lab, leader, Record::Plain), Fate::Durable);
 
-    let leader = start(&mut lab, checkpoint);
+    for id in IDS {
+        lab.start(id, config(id)).unwrap();
+    }
+    let leader = await_instance(&mut lab);
     assert_eq!(write(&mut lab, leader, Record::Plain), Fate::Durable);
     Outcome { fate, error }
 }
@@ -217,8 +216,7 @@ pub(crate) fn a_new_cluster_stores_what_positions_cannot() {
     let flat = Record::Flat { details: Details { amount: 1 } };
     let table = Record::Table((0..50).map(|key| (key, Reason::Done)).collect());
     for record in [flat, table, Record::Note { text: None }, Record::Ratio(f64::NAN)] {
-        let Outcome { fate, error } =
-            write_and_restart_in(founded(Lab::new(), &IDS), record.clone(), &record);
+        let Outcome { fate, error } = write_and_restart_in(Encoding::Names, record.clone(), &record);
         assert_eq!(fate, Fate::Durable, "{record:?}");
         assert_eq!(error, None);
     }
@@ -229,11 +227,11 @@ pub(crate) fn only_a_cluster_with_positions_stores_some_none() {
     let nested = Record::Nested(Some(None));
     assert_eq!(write_and_restart(nested.clone(), &nested).error, None);
 
-    let in_step = write_and_restart_in(founded(Lab::new(), &IDS), nested.clone(), &Record::Plain);
+    let in_step = write_and_restart_in(Encoding::Names, nested.clone(), &Record::Plain);
     assert_eq!(in_step.fate, Fate::InstanceRestarted);
     assert!(in_step.error.unwrap().to_string().contains("Some(None)"));
 
-    let in_checkpoint = write_and_restart_in(founded(Lab::new(), &IDS), Record::Plain, &nested);
+    let in_checkpoint = write_and_restart_in(Encoding::Names, Record::Plain, &nested);
     assert!(
         matches!(in_checkpoint.error, Some(RecordError::InCheckpoint { .. })),
         "{:?}",
@@ -295,33 +293,21 @@ impl<R: Clone + PartialEq> Durable for List<R> {
     }
 }
 
-/// Starts or restarts the only node of a cluster, which compacts after each record.
-fn start_list<R>(lab: &mut Lab<OnLeader<List<R>>>, is_faulty: bool)
-where
-    R: Clone + Debug + PartialEq + Serialize + DeserializeOwned,
-{
-    let raft = quorate_raft::Config::new(IDS[0], Voters::majority([IDS[0]]).unwrap());
-    lab.start(IDS[0], Config { raft, machine: is_faulty, tag_of: |()| None, records_max: 1 }).unwrap();
-    lab.run(5 * SECOND);
-}
-
 /// Writes the records, and checks that a restart keeps them all. Returns the error that the node has reported.
 fn keep_across_a_restart<R>(records: &[R], is_faulty: bool) -> Option<RecordError>
 where
     R: Clone + Debug + PartialEq + Serialize + DeserializeOwned,
 {
-    keep_across_a_restart_in(by_position(&IDS[..1]), records, is_faulty)
+    keep_across_a_restart_in(Encoding::Positions, records, is_faulty)
 }
 
-fn keep_across_a_restart_in<R>(
-    mut lab: Lab<OnLeader<List<R>>>,
-    records: &[R],
-    is_faulty: bool,
-) -> Option<RecordError>
+fn keep_across_a_restart_in<R>(encoding: Encoding, records: &[R], is_faulty: bool) -> Option<RecordError>
 where
     R: Clone + Debug + PartialEq + Serialize + DeserializeOwned,
 {
-    start_list(&mut lab, is_faulty);
+    let config = |id| config(id, &IDS[..1], is_faulty);
+    let mut lab: Lab<OnLeader<List<R>>> = started_lab_storing(encoding, 0, &IDS[..1], config);
+    lab.run(5 * SECOND);
     for record in records {
         lab.submit(IDS[0], Command::Machine(record.clone()));
     }
@@ -332,7 +318,8 @@ where
     let status = node.raft().status();
     assert_eq!(status.snapshot.index == status.committed, error.is_none(), "{error:?} with {status:?}");
 
-    start_list(&mut lab, is_faulty);
+    lab.start(IDS[0], config(IDS[0])).unwrap();
+    lab.run(5 * SECOND);
     assert_eq!(lab.node(IDS[0]).unwrap().image(), records);
     error
 }
@@ -384,10 +371,9 @@ pub(crate) fn a_checkpoint_that_cannot_be_replayed_does_not_replace_the_log() {
 
 #[test]
 pub(crate) fn a_checkpoint_with_names_is_replayed_before_it_replaces_the_log() {
-    let new = || founded(Lab::new(), &IDS[..1]);
-    assert_eq!(keep_across_a_restart_in(new(), &[1_u8, 2], false), None);
+    assert_eq!(keep_across_a_restart_in(Encoding::Names, &[1_u8, 2], false), None);
 
-    let error = keep_across_a_restart_in(new(), &[1_u8, 2], true);
+    let error = keep_across_a_restart_in(Encoding::Names, &[1_u8, 2], true);
     assert!(matches!(error, Some(RecordError::InCheckpoint { .. })), "{error:?}");
 }
 

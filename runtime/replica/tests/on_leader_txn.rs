@@ -1,7 +1,7 @@
 //! `quorate-txn` on a leader. Its records and checkpoints can be read back, so `OnLeader` restarts none of its
 //! instances, and its coordinator can give up on a participant.
 
-use core::{cell::Cell, time::Duration};
+use core::{cell::Cell, fmt::Debug, time::Duration};
 
 use quorate_machine::{Durable, Lab, NodeId};
 use quorate_quorum::Voters;
@@ -12,7 +12,7 @@ use quorate_txn::{
 };
 use serde::{Serialize, de::DeserializeOwned};
 
-use crate::lab::founded;
+use crate::lab::started_lab;
 
 const IDS: [NodeId; 3] = [NodeId(1), NodeId(2), NodeId(3)];
 /// The id of the instance.
@@ -27,15 +27,19 @@ fn run<M>(
     respond: impl Fn(&M::Event) -> Option<M::Command>,
 ) -> Vec<M::Event>
 where
-    M: Durable<Message: Clone, Record: Clone + Serialize + DeserializeOwned, Event: Clone, Config: Clone>,
+    M: Durable<
+            Message: Clone,
+            Record: Clone + Serialize + DeserializeOwned,
+            Event: Clone,
+            Config: Clone,
+            Error: Debug,
+        >,
 {
-    let mut lab = founded(Lab::<OnLeader<M>>::new(), &IDS);
-    for id in IDS {
+    let mut lab: Lab<OnLeader<M>> = started_lab(0, &IDS, |id| {
         let mut raft = quorate_raft::Config::new(id, Voters::majority(IDS).unwrap());
         raft.log_keep_entries = 0;
-        let config = Config { raft, machine: machine.clone(), tag_of: |_| None, records_max: 3 };
-        assert!(lab.start(id, config).is_ok());
-    }
+        Config { raft, machine: machine.clone(), tag_of: |_| None, records_max: 3 }
+    });
 
     let Some((leader, Event::Runs(true))) = lab.next_event(Duration::from_secs(10)) else {
         panic!("no leader")
@@ -156,25 +160,23 @@ fn a_saga_keeps_its_key_after_a_failover_and_a_new_cluster_does_not_repeat_it() 
     assert!(new.saga.number > key.saga.number + 10_000_000, "{new} follows {key}");
 }
 
-/// Starts a replicated coordinator, and returns the node that runs it.
-fn start_coordinator(lab: &mut Lab<OnLeader<Commit>>) -> NodeId {
-    for id in IDS {
+/// Starts a replicated coordinator, and also returns the node that runs it.
+fn start_coordinator() -> (Lab<OnLeader<Commit>>, NodeId) {
+    let mut lab: Lab<OnLeader<Commit>> = started_lab(0, &IDS, |id| {
         let raft = quorate_raft::Config::new(id, Voters::majority(IDS).unwrap());
-        let machine = commit::Config::new(OWN);
-        lab.start(id, Config { raft, machine, tag_of: commit::Event::tag, records_max: 3 }).unwrap();
-    }
+        Config { raft, machine: commit::Config::new(OWN), tag_of: commit::Event::tag, records_max: 3 }
+    });
 
     let (leader, _) = lab.next_event(Duration::from_secs(10)).unwrap();
     lab.submit(leader, Command::Machine(commit::Command::CreateWal));
     lab.run(Duration::from_secs(1));
     lab.take_events();
-    leader
+    (lab, leader)
 }
 
 #[test]
 fn each_command_ends_in_one_event_with_its_tag() {
-    let mut lab = founded(Lab::new(), &IDS);
-    let leader = start_coordinator(&mut lab);
+    let (mut lab, leader) = start_coordinator();
     let follower = IDS.into_iter().find(|id| *id != leader).unwrap();
 
     // The first transaction aborts when its votes time out.
@@ -193,8 +195,7 @@ fn each_command_ends_in_one_event_with_its_tag() {
 
 #[test]
 fn the_id_of_the_wal_survives_a_failover() {
-    let mut lab = founded(Lab::new(), &IDS);
-    let first = start_coordinator(&mut lab);
+    let (mut lab, first) = start_coordinator();
     let wal = lab.node(first).unwrap().machine().unwrap().wal();
     assert!(wal.is_some());
 
@@ -212,8 +213,7 @@ fn begin_with_the_lost_node() -> commit::Command {
 
 #[test]
 fn a_replicated_coordinator_can_give_up_on_a_lost_participant() {
-    let mut lab = founded(Lab::new(), &IDS);
-    let leader = start_coordinator(&mut lab);
+    let (mut lab, leader) = start_coordinator();
 
     lab.submit(leader, Command::Machine(begin_with_the_lost_node()));
     assert_eq!(lab.next_event(Duration::from_secs(30)), None);

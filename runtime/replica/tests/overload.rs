@@ -10,7 +10,7 @@ use quorate_sim::overload::{
 };
 
 use crate::{
-    lab::founded,
+    lab::started_lab,
     overload_clients::{InDatabase, InMemory, Sink},
 };
 
@@ -197,10 +197,11 @@ fn an_old_timeout_does_not_limit_a_later_burst() {
 
 #[test]
 fn a_sole_voter_commits_a_large_burst_with_one_sync() {
+    type SinkQuery = fn(&Sink);
+
     let id = IDS[0];
     let config = Config::new(RaftConfig::new(id, Voters::majority([id]).unwrap()));
-    let mut lab = founded(Lab::<Replica<Sink, fn(&Sink)>>::new(), &[id]);
-    lab.start(id, (config, Sink::default())).unwrap();
+    let mut lab: Lab<Replica<Sink, SinkQuery>> = started_lab(0, &[id], |_| (config.clone(), Sink::default()));
     // A cluster's first command is committed by itself.
     lab.submit(id, Command::Write(vec![7].into()));
     lab.run(2 * SECOND);

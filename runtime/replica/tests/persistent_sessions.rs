@@ -11,7 +11,7 @@ use quorate_replica::{
 
 use crate::{
     databases::{LedgerQuery, Node, TICK, config},
-    lab::founded,
+    lab::started_lab,
     ledger::Ledger,
 };
 
@@ -32,9 +32,8 @@ impl SingleNode {
         let mut ledger = Persistent::new(Ledger::default());
         initialize(&mut ledger, &owner).unwrap();
 
-        let mut lab = founded(Lab::with_seed(1), &[ID]);
         let applier = Applier::open(ledger, config, &owner).unwrap();
-        lab.start(ID, applier.setup()).unwrap();
+        let mut lab = started_lab(1, &[ID], |_| applier.setup());
         lab.run(Duration::from_secs(1));
         Self { lab, applier }
     }

@@ -10,7 +10,7 @@ use quorate_replica::{
     detached::{self, Applier, Detached},
 };
 
-use crate::lab::{ReadNumber, TextLab, Texts, config, founded};
+use crate::lab::{ReadNumber, TextLab, Texts, config, started_lab};
 
 const ID: NodeId = NodeId(1);
 const SECOND: Duration = Duration::from_secs(1);
@@ -40,11 +40,7 @@ fn cluster(commands: usize, adjust: fn(&mut Config)) -> (TextLab, Config) {
         config
     };
 
-    let mut lab = founded(TextLab::new(), &ids);
-    for id in ids {
-        lab.start(id, (config(id), Texts::default())).unwrap();
-    }
-
+    let mut lab: TextLab = started_lab(0, &ids, |id| (config(id), Texts::default()));
     lab.run(SECOND);
     write(&mut lab, ID, commands);
     lab.run(SECOND);
@@ -83,8 +79,7 @@ pub(crate) fn a_state_that_the_application_has_kept_continues_at_its_index() {
 #[test]
 pub(crate) fn the_log_before_a_kept_state_counts_towards_the_next_snapshot() {
     let config = Config { snapshot_log_bytes_min: 20_000, ..config() };
-    let mut lab = founded(TextLab::new(), &[ID]);
-    lab.start(ID, (config.clone(), Texts::default())).unwrap();
+    let mut lab: TextLab = started_lab(0, &[ID], |_| (config.clone(), Texts::default()));
 
     for _ in 0..20 {
         lab.run(SECOND);

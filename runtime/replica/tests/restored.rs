@@ -9,24 +9,20 @@ use quorate_replica::{Broken, Command, Config, Event, Failure, Role, Seen, check
 
 use crate::{
     databases::Cluster,
-    lab::{NodeEvent, ReadNumber, TextLab, Texts, founded},
+    lab::{NodeEvent, ReadNumber, TextLab, Texts, started_lab},
     ledger::Ledger,
     persistent::{ALL, SECOND},
 };
 
 const NEWEST: NodeId = ALL[2];
 
-fn start(lab: &mut TextLab, id: NodeId) {
-    let config = Config::new(quorate_raft::Config::new(id, Voters::majority(ALL).unwrap()));
-    lab.start(id, (config, Texts::default())).unwrap();
+fn config_of(id: NodeId) -> (Config, Texts) {
+    (Config::new(quorate_raft::Config::new(id, Voters::majority(ALL).unwrap())), Texts::default())
 }
 
 /// A cluster in memory, and its leader.
 fn running() -> (TextLab, NodeId) {
-    let mut lab = founded(TextLab::new(), &ALL);
-    for id in ALL {
-        start(&mut lab, id);
-    }
+    let mut lab: TextLab = started_lab(0, &ALL, config_of);
     lab.run(2 * SECOND);
     let leader = ALL.into_iter().find(|id| lab.node(*id).unwrap().role() == Role::Leader).unwrap();
     (lab, leader)
@@ -48,12 +44,12 @@ pub(crate) fn a_node_with_another_history_breaks_and_serves_no_reads() {
     for (id, copy) in copies {
         lab.crash(id);
         lab.replace_disk(id, copy);
-        start(&mut lab, id);
+        lab.start(id, config_of(id)).unwrap();
     }
     lab.run(2 * SECOND);
     lab.take_events();
 
-    start(&mut lab, NEWEST);
+    lab.start(NEWEST, config_of(NEWEST)).unwrap();
     let tag = lab.submit(NEWEST, Command::Read(ReadNumber(|texts: &Texts| texts.count)));
     lab.run(SECOND);
     let events = lab.take_events().into_iter().map(|(_, event)| event);
@@ -75,7 +71,7 @@ pub(crate) fn a_follower_that_has_lost_entries_lags_and_causes_one_warning_a_min
     write_five(&mut lab, leader);
     lab.crash(restored);
     lab.replace_disk(restored, copy);
-    start(&mut lab, restored);
+    lab.start(restored, config_of(restored)).unwrap();
 
     let mut warnings = Warnings::default();
     let mut logged = Vec::new();

@@ -6,7 +6,7 @@ use quorate_machine::{Durable, NodeId, Seed};
 use quorate_quorum::Voters;
 use quorate_replica::{Command, Config, Event};
 
-use crate::lab::{Node, TextLab, Texts, founded};
+use crate::lab::{Node, TextLab, Texts, started_lab};
 
 #[test]
 fn nodes_with_one_seed_reply_to_their_own_writes() {
@@ -22,13 +22,12 @@ fn nodes_with_one_seed_are_told_apart_by_each_bit_of_their_ids() {
 
 /// Each reply is the number of writes so far.
 fn assert_own_replies(ids: [NodeId; 3]) {
-    let mut lab = founded(TextLab::new(), &ids);
+    let config =
+        |id| (Config::new(quorate_raft::Config::new(id, Voters::majority(ids).unwrap())), Texts::default());
+    let mut lab: TextLab = started_lab(0, &ids, config);
     for id in ids {
-        let config = Config::new(quorate_raft::Config::new(id, Voters::majority(ids).unwrap()));
-        lab.start_with(id, |image, _, now| {
-            Node::recover((config, Texts::default()), image, Seed::from_parts(7, 0), now)
-        })
-        .unwrap();
+        lab.start_with(id, |image, _, now| Node::recover(config(id), image, Seed::from_parts(7, 0), now))
+            .unwrap();
     }
     lab.run(Duration::from_secs(2));
 
