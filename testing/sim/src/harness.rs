@@ -1,5 +1,5 @@
-//! Child processes, `main` functions, round trips, narrow links, digests and random choices for quorate's own
-//! tests. This is not part of the API.
+//! Child processes and clusters of them, `main` functions, round trips, narrow links, digests and random choices for
+//! quorate's own tests. This is not part of the API.
 //!
 //! It adds no dependency, so users of this crate build nothing more for it.
 #![expect(
@@ -10,6 +10,7 @@
     reason = "tests wait for real processes, and fail by panicking"
 )]
 
+mod cluster;
 mod command;
 pub mod formats;
 mod narrow_links;
@@ -31,14 +32,16 @@ use std::{
 #[cfg(unix)]
 pub use self::command::command_with_default_signals;
 pub use self::{
+    cluster::Cluster,
     command::command,
     narrow_links::NarrowLinks,
-    process::Process,
+    process::{Process, assert_rejected},
     random::{pick, shuffle},
     runner::{Test, filter, test},
 };
 pub use crate::{
-    __encode_with_postcard as encode_with_postcard, __run_tests as run_tests, laws::harness::digest,
+    __encode_with_postcard as encode_with_postcard, __run_tests as run_tests, __tests as tests,
+    laws::harness::digest,
 };
 
 /// The limit of each wait. Only a failing test reaches it.

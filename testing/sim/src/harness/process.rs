@@ -185,6 +185,13 @@ impl Process {
         self.lines().collect()
     }
 
+    /// Waits until the process has failed, with these words in [`Self::output`].
+    #[track_caller]
+    pub fn assert_fails(mut self, words: &str) {
+        assert!(!self.wait().success(), "the process has succeeded: {}", self.output());
+        assert!(self.output().contains(words), "{words:?} is not in: {}", self.output());
+    }
+
     /// Kills the process (with SIGKILL on Unix), and waits until it is gone. Its last lines can still be read.
     pub fn kill(&mut self) {
         self.child.kill().unwrap();
@@ -258,6 +265,15 @@ impl Drop for Process {
             eprint!("{}", String::from_utf8_lossy(&streams[STDERR].bytes));
         }
     }
+}
+
+/// Runs a command without input. It must fail, with these words on standard error.
+#[track_caller]
+pub fn assert_rejected(command: &mut Command, words: &str) -> Output {
+    let output = Process::interactive(command.stderr(Stdio::piped())).wait_with_output();
+    assert!(!output.status.success(), "{command:?} has succeeded");
+    assert!(String::from_utf8_lossy(&output.stderr).contains(words), "{words:?} is not in: {output:?}");
+    output
 }
 
 fn text([stdout, stderr]: &[Stream; 2]) -> String {

@@ -1,7 +1,7 @@
 //! The `main` of a test program with `harness = false`.
 
 /// A test, which fails by panicking.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Test {
     pub name: &'static str,
     pub body: fn(),
@@ -18,6 +18,15 @@ impl Test {
     pub fn ignored(self) -> Self {
         Self { is_ignored: true, ..self }
     }
+}
+
+/// An array of [`Test`]s, each named after the path of its function.
+#[doc(hidden)]
+#[macro_export]
+macro_rules! __tests {
+    ($($(#[$attribute:meta])* $body:path),* $(,)?) => {
+        [$($(#[$attribute])* $crate::harness::test(stringify!($body), $body)),*]
+    };
 }
 
 /// Runs an array of [`Test`]s, and returns the exit code. Fields of `libtest_mimic::Arguments` may follow.
