@@ -4,37 +4,34 @@
 mod client;
 mod cluster;
 mod node;
-mod orders;
-mod shop;
-mod wipes;
+pub(crate) mod orders;
+pub(crate) mod shop;
+pub(crate) mod wipes;
 
 use std::{
     sync::mpsc::{self, Receiver},
     thread,
 };
 
-use quorate_sim::depth::is_full;
+use quorate_sim::{depth::is_full, harness::Cluster};
 
-pub(crate) use self::{
-    client::Kind, node::run_node, orders::each_order_has_one_saga,
-    shop::a_shop_survives_a_deployment_and_rollbacks, wipes::each_client_gets_its_own_replies,
-};
+pub(crate) use self::{client::Kind, node::run_node};
 use self::{
     client::{Addition, Client, Outcomes, add_numbers},
-    cluster::{Cluster, NODES},
+    cluster::{NODES, Setting, create, kill_leader, start},
 };
 
-const CLIENTS: u64 = 9;
+const CLIENTS: usize = 9;
 
 /// Clients add numbers while leaders are killed and restarted, one after the other.
 pub(crate) fn additions_survive_killed_leaders(kind: Kind) {
     // This many additions complete before a leader is killed, and again before it is restarted.
     let (kills, additions) = if is_full() { (4, 300) } else { (2, 60) };
-    let mut cluster = Cluster::start("compact");
+    let mut cluster = create("compact");
     let (ended_sender, ended) = mpsc::channel();
     let clients: Vec<_> = (0..CLIENTS)
         .map(|nth| {
-            let client = Client::new(cluster.folder(), nth % NODES + 1);
+            let client = Client::new(cluster.directory(), nth % NODES + 1);
             let ended = ended_sender.clone();
             thread::spawn(move || add_numbers(client, kind, &ended))
         })
@@ -43,9 +40,9 @@ pub(crate) fn additions_survive_killed_leaders(kind: Kind) {
 
     for _ in 0..kills {
         wait_for_additions(&ended, additions);
-        let killed = cluster.kill_leader();
+        let killed = kill_leader(&mut cluster);
         wait_for_additions(&ended, additions);
-        cluster.restart(killed);
+        start(&mut cluster, killed);
     }
 
     wait_for_additions(&ended, additions);
@@ -64,8 +61,8 @@ fn wait_for_additions(ended: &Receiver<()>, count: usize) {
 
 /// The sum that all nodes read. An addition with an unknown outcome may still be applied between two reads,
 /// so this can take a few rounds.
-fn final_sum(cluster: &Cluster) -> i64 {
-    let read = |node| Client::new(cluster.folder(), node).ask_until_known("sum");
+fn final_sum(cluster: &Cluster<Setting>) -> i64 {
+    let read = |node| Client::new(cluster.directory(), node).ask_until_known("sum");
     let agreed = (0..100).find_map(|_| {
         let sums: Vec<i64> = (1..=NODES).map(read).collect();
         sums.iter().all(|sum| *sum == sums[0]).then_some(sums[0])

@@ -35,7 +35,7 @@ mod typed_lines;
 use std::process::ExitCode;
 
 use quorate_service::{Persistent, Sessions};
-use quorate_sim::harness::{run_if_child, run_tests, test};
+use quorate_sim::harness::{run_if_child, run_tests, test, tests};
 
 use crate::{
     counter::Kind,
@@ -53,7 +53,8 @@ fn main() -> ExitCode {
     run_if_child("seats", seats::run_node);
     restore_if_child::<InMemory>();
     restore_if_child::<InDatabase>();
-    run_tests!([
+
+    let with_parameters = [
         // These two need strace.
         test("killed_restores::in_memory", a_restore_can_be_retried_after_each_step::<InMemory>).ignored(),
         test("killed_restores::in_a_database", a_restore_can_be_retried_after_each_step::<InDatabase>)
@@ -64,28 +65,22 @@ fn main() -> ExitCode {
         test("counter::additions_in_sessions_survive_killed_leaders", || {
             counter::additions_survive_killed_leaders(Kind::InSession);
         }),
-        test("counter::orders::each_order_has_one_saga", counter::each_order_has_one_saga),
-        test(
-            "counter::shop::a_shop_survives_a_deployment_and_rollbacks",
-            counter::a_shop_survives_a_deployment_and_rollbacks,
-        ),
-        test("counter::wipes::each_client_gets_its_own_replies", counter::each_client_gets_its_own_replies),
-        test(
-            "restore::a_restore_can_be_retried_after_a_crash",
-            restore::a_restore_can_be_retried_after_a_crash,
-        ),
-        test("seats::a_burst_succeeds", seats::a_burst_succeeds),
-        test("seats::a_lost_disk_starts_no_cluster", seats::a_lost_disk_starts_no_cluster),
-        test("seats::a_node_without_a_leader_is_unavailable", seats::a_node_without_a_leader_is_unavailable),
-        test(
-            "seats::a_stalled_client_does_not_prevent_the_exit",
-            seats::a_stalled_client_does_not_prevent_the_exit
-        ),
-        test("seats::http_is_served_only_on_loopback", seats::http_is_served_only_on_loopback),
-        test("seats::bookings_survive_killed_nodes", seats::bookings_survive_killed_nodes),
-        test("seats::bookings_survive_a_lost_disk", seats::bookings_survive_a_lost_disk),
-        test("seats::bookings_survive_a_rolling_restart", seats::bookings_survive_a_rolling_restart),
-        test("typed_lines::counter_skips_bad_lines", typed_lines::counter_skips_bad_lines),
-        test("typed_lines::machines_skips_bad_lines", typed_lines::machines_skips_bad_lines),
-    ])
+    ];
+    let others = tests![
+        counter::orders::each_order_has_one_saga,
+        counter::shop::a_shop_survives_a_deployment_and_rollbacks,
+        counter::wipes::each_client_gets_its_own_replies,
+        restore::a_restore_can_be_retried_after_a_crash,
+        seats::a_burst_succeeds,
+        seats::a_lost_disk_starts_no_cluster,
+        seats::a_node_without_a_leader_is_unavailable,
+        seats::a_stalled_client_does_not_prevent_the_exit,
+        seats::http_is_served_only_on_loopback,
+        seats::bookings_survive_killed_nodes,
+        seats::bookings_survive_a_lost_disk,
+        seats::bookings_survive_a_rolling_restart,
+        typed_lines::counter_skips_bad_lines,
+        typed_lines::machines_skips_bad_lines,
+    ];
+    run_tests!([&with_parameters[..], &others].concat())
 }

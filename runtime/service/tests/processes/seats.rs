@@ -7,18 +7,16 @@ use std::{
     collections::BTreeMap,
     io::{Read as _, Write as _},
     net::TcpStream,
-    path::Path,
     sync::mpsc,
     thread::{self, JoinHandle},
 };
 
 use quorate_sim::{
     depth::is_full,
-    harness::{Process, child, eventually},
+    harness::{Cluster, Process, assert_rejected, child, eventually},
     ports::free_addresses,
 };
 use serde_json::Value;
-use tempfile::TempDir;
 
 use self::client::{CONFLICT, Client, NO_CONTENT, NOT_FOUND, OK, UNAVAILABLE};
 
@@ -34,56 +32,56 @@ pub(crate) async fn run_node(arguments: &[&str]) {
         .unwrap();
 }
 
-/// Starts a node, and waits until it accepts clients.
-fn start_node(id: usize, folder: &Path, http: &str, nodes: &[String]) -> Process {
-    let id = id.to_string();
-    let mut command = child("seats");
-    command.arg("--certificates").arg(folder.join(format!("certificates-{id}")));
-    let (process, line) = Process::server(command.arg(&id).arg(folder.join(&id)).arg(http).args(nodes));
-    assert!(line.starts_with("Node"), "{line}");
-    assert!(client::ask(http, "GET", "/metrics").body.contains("quorate_certificate_expiry"), "no mTLS");
-    process
+/// The settings are the nodes' addresses for HTTP.
+fn cluster<const N: usize>() -> Cluster<[String; N]> {
+    let cluster = Cluster::new(free_addresses::<N>(), free_addresses(), |cluster, _, id| {
+        let mut command = child("seats");
+        command.args(["--certificates", &format!("certificates-{id}"), &id.to_string(), &id.to_string()]);
+        command.arg(&cluster.settings[id - 1]).args(cluster.addresses.values());
+        command
+    });
+    crate::certificates::issue(cluster.directory(), "seats", N);
+    cluster
 }
 
-fn create_cluster(http: &str) {
-    assert_eq!(client::ask(http, "POST", "/cluster").status, NO_CONTENT);
+/// Starts a node, and waits until it accepts clients.
+fn start<const N: usize>(cluster: &mut Cluster<[String; N]>, id: usize) {
+    let line = cluster.start("start", id);
+    assert!(line.starts_with("Node"), "{line}");
+
+    let metrics = client::ask(&cluster.settings[id - 1], "GET", "/metrics");
+    assert!(metrics.body.contains("quorate_certificate_expiry"), "no mTLS");
+}
+
+fn create() -> Cluster<[String; NODES]> {
+    let mut cluster = cluster();
+    for id in 1..=NODES {
+        start(&mut cluster, id);
+    }
+    assert_eq!(client::ask(&cluster.settings[0], "POST", "/cluster").status, NO_CONTENT);
+    cluster
 }
 
 /// The nodes, and clients that book and free seats of their own.
 struct Service {
-    processes: Vec<Process>,
+    cluster: Cluster<[String; NODES]>,
     clients: Vec<JoinHandle<BTreeMap<usize, String>>>,
     /// Has a message for each acknowledged change.
     changed: mpsc::Receiver<()>,
-    peers: Vec<String>,
-    http: Vec<String>,
-    folder: TempDir,
 }
 
 impl Service {
     fn start() -> Self {
-        let folder = tempfile::tempdir().unwrap();
-        let addresses = free_addresses::<{ 2 * NODES }>();
-        let peers = addresses[..NODES].to_vec();
-        let http = addresses[NODES..].to_vec();
-        crate::certificates::issue(folder.path(), "seats", NODES);
-
-        let processes =
-            (0..NODES).map(|nth| start_node(nth + 1, folder.path(), &http[nth], &peers)).collect();
-        create_cluster(&http[0]);
+        let cluster = create();
 
         // In the quick tier, the clients stop once they are this far ahead of the test.
         let (changed_sender, changed) = mpsc::sync_channel(if is_full() { 1 << 20 } else { 10 });
         let client = |nth| {
-            let client = Client::new(&http, nth % NODES);
+            let client = Client::new(&cluster.settings, nth % NODES);
             let changed = changed_sender.clone();
             thread::spawn(move || book_and_free(client, nth, &changed))
         };
-        Self { processes, clients: (0..CLIENTS).map(client).collect(), changed, peers, http, folder }
-    }
-
-    fn restart(&mut self, id: usize) {
-        self.processes[id - 1] = start_node(id, self.folder.path(), &self.http[id - 1], &self.peers);
+        Self { clients: (0..CLIENTS).map(client).collect(), cluster, changed }
     }
 
     /// Waits until some more changes are acknowledged.
@@ -98,18 +96,18 @@ impl Service {
     }
 
     /// Checks that every node has exactly the acknowledged bookings.
-    fn finish(self) {
+    fn finish(mut self) {
         drop(self.changed);
         let booked: BTreeMap<_, _> =
             self.clients.into_iter().flat_map(|client| client.join().unwrap()).collect();
         let expected = serde_json::to_string(&booked).unwrap();
         for first in 0..NODES {
-            let response = Client::new(&self.http, first).request("GET", "/seats", "");
+            let response = Client::new(&self.cluster.settings, first).request("GET", "/seats", "");
             assert_eq!(response.status, OK);
             assert_eq!(response.body, expected);
         }
 
-        for mut process in self.processes {
+        for process in self.cluster.nodes.values_mut() {
             process.stop();
         }
     }
@@ -119,9 +117,9 @@ pub(crate) fn bookings_survive_killed_nodes() {
     let mut service = Service::start();
     for id in (1..=NODES).cycle().take(if is_full() { 6 } else { 3 }) {
         service.wait_for_changes();
-        service.processes[id - 1].kill();
+        service.cluster.kill(id);
         service.wait_for_changes();
-        service.restart(id);
+        start(&mut service.cluster, id);
     }
     service.finish();
 }
@@ -129,14 +127,18 @@ pub(crate) fn bookings_survive_killed_nodes() {
 pub(crate) fn bookings_survive_a_lost_disk() {
     let mut service = Service::start();
     service.wait_for_changes();
-    service.processes[2].kill();
-    std::fs::remove_dir_all(service.folder.path().join("3")).unwrap();
-    service.restart(3);
+    service.cluster.wipe(3);
+    start(&mut service.cluster, 3);
 
-    let mut others = service.http[..2].iter().cycle();
+    let mut others = service.cluster.settings[..2].iter().cycle();
     eventually("the replacement", || {
-        let response =
-            client::exchange(others.next()?, "POST", "/members/3/replace-disk", "", &service.peers[2])?;
+        let response = client::exchange(
+            others.next()?,
+            "POST",
+            "/members/3/replace-disk",
+            "",
+            service.cluster.address(3),
+        )?;
         (response.status == NO_CONTENT).then_some(())
     });
     service.wait_for_changes();
@@ -160,10 +162,7 @@ pub(crate) fn http_is_served_only_on_loopback() {
     let [peer] = free_addresses();
     let mut command = child("seats");
     command.arg("1").arg(folder.path()).args(["203.0.113.1:0", &peer]);
-    let mut node = Process::start(command);
-
-    assert!(!node.wait().success());
-    assert!(node.output().contains("not a loopback address"), "{}", node.output());
+    assert_rejected(&mut command, "not a loopback address");
 }
 
 /// Two guests ask for each seat. A busy host can cause an election, so the burst has several attempts.
@@ -187,17 +186,12 @@ pub(crate) fn a_burst_succeeds() {
 
 /// Returns the number of responses with each status.
 fn book_on_a_new_cluster(paths: &[String]) -> BTreeMap<u16, usize> {
-    let folder = tempfile::tempdir().unwrap();
-    let addresses = free_addresses::<{ 2 * NODES }>();
-    let (peers, http) = addresses.split_at(NODES);
-    crate::certificates::issue(folder.path(), "seats", NODES);
-    let _nodes: Vec<_> =
-        (0..NODES).map(|nth| start_node(nth + 1, folder.path(), &http[nth], peers)).collect();
-    create_cluster(&http[0]);
-    eventually("a leader", || (client::ask(&http[0], "GET", "/ready").status == OK).then_some(()));
+    let cluster = create();
+    let http = &cluster.settings[0];
+    eventually("a leader", || (client::ask(http, "GET", "/ready").status == OK).then_some(()));
 
     let mut statuses = BTreeMap::new();
-    for response in client::put_concurrently(&http[0], paths, r#"{"name":"Ann"}"#) {
+    for response in client::put_concurrently(http, paths, r#"{"name":"Ann"}"#) {
         *statuses.entry(response.status).or_default() += 1;
     }
     statuses
@@ -214,43 +208,39 @@ fn raise_limit_of_open_files() {
 }
 
 pub(crate) fn a_node_without_a_leader_is_unavailable() {
-    let folder = tempfile::tempdir().unwrap();
-    let [http, peers @ ..] = free_addresses::<{ 1 + NODES }>();
-    crate::certificates::issue(folder.path(), "seats", NODES);
-    let _node = start_node(1, folder.path(), &http, &peers);
+    let mut cluster = cluster::<NODES>();
+    start(&mut cluster, 1);
 
     for path in ["/ready", "/status"] {
-        assert_eq!(client::ask(&http, "GET", path).status, UNAVAILABLE, "{path}");
+        assert_eq!(client::ask(&cluster.settings[0], "GET", path).status, UNAVAILABLE, "{path}");
     }
 }
 
 pub(crate) fn a_stalled_client_does_not_prevent_the_exit() {
-    let folder = tempfile::tempdir().unwrap();
-    let [http, peer] = free_addresses();
-    crate::certificates::issue(folder.path(), "seats", 1);
-    let mut node = start_node(1, folder.path(), &http, &[peer]);
+    let mut cluster = cluster::<1>();
+    start(&mut cluster, 1);
 
     // The interim response shows that the node waits for the body.
-    let mut client = TcpStream::connect(http).unwrap();
+    let mut client = TcpStream::connect(&cluster.settings[0]).unwrap();
     let headers = "Content-Type: application/json\r\nContent-Length: 20\r\nExpect: 100-continue";
     write!(client, "PUT /seats/7 HTTP/1.1\r\nHost: test\r\n{headers}\r\n\r\n").unwrap();
     let mut response = [0; 12];
     client.read_exact(&mut response).unwrap();
     assert_eq!(&response, b"HTTP/1.1 100");
 
-    node.stop();
+    cluster.take(1).stop();
 }
 
 /// Follows the operating guide, and knows nothing but what the HTTP interface says.
 pub(crate) fn bookings_survive_a_rolling_restart() {
     let mut service = Service::start();
     // The operator's client tries the nodes in turn, so it finds the leader.
-    let mut operator = Client::new(&service.http, 0);
+    let mut operator = Client::new(&service.cluster.settings, 0);
     let ok_to_stop =
         |operator: &mut Client, id| operator.request("GET", &format!("/members/{id}/ok-to-stop"), "").status;
 
     for id in 1..=NODES {
-        let address = service.http[id - 1].clone();
+        let address = service.cluster.settings[id - 1].clone();
         let next = id % NODES + 1;
         assert!(
             (0..100).any(|_| ok_to_stop(&mut operator, id) == NO_CONTENT),
@@ -268,14 +258,14 @@ pub(crate) fn bookings_survive_a_rolling_restart() {
             );
         }
 
-        service.processes[id - 1].stop();
+        service.cluster.take(id).stop();
         service.wait_for_changes();
         assert_eq!(ok_to_stop(&mut operator, next), CONFLICT, "node {id} is down");
 
         let members: Value = serde_json::from_str(&operator.request("GET", "/members", "").body).unwrap();
-        assert_eq!(members[id - 1]["address"], service.peers[id - 1], "{members}");
+        assert_eq!(members[id - 1]["address"], service.cluster.address(id), "{members}");
 
-        service.restart(id);
+        start(&mut service.cluster, id);
         while client::ask(&address, "GET", "/ready").status != OK {
             service.wait_for_changes();
         }

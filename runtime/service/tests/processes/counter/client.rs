@@ -4,7 +4,7 @@ use std::{
     fs,
     io::{BufRead, BufReader, Write},
     net::TcpStream,
-    path::PathBuf,
+    path::{Path, PathBuf},
     sync::mpsc::Sender,
 };
 
@@ -16,13 +16,13 @@ const ATTEMPTS_MAX: usize = 10_000;
 pub(crate) struct Client {
     folder: PathBuf,
     /// The node that is asked next.
-    node: u64,
+    node: usize,
     stream: Option<BufReader<TcpStream>>,
 }
 
 impl Client {
-    pub(crate) const fn new(folder: PathBuf, node: u64) -> Self {
-        Self { folder, node, stream: None }
+    pub(crate) fn new(folder: &Path, node: usize) -> Self {
+        Self { folder: folder.to_owned(), node, stream: None }
     }
 
     /// Sends a request, and retries it while it has had no effect. Returns the number in the response, or

@@ -22,63 +22,63 @@ use quorate_sim::depth::is_full;
 
 use super::{
     client::Client,
-    cluster::{Cluster, NODES},
+    cluster::{NODES, create, kill_leader, replace_disk, start},
     node::{answer_operator, listen},
     wait_for_additions,
 };
 
-const CLIENTS: u64 = 9;
+const CLIENTS: usize = 9;
 
 pub(crate) fn each_order_has_one_saga() {
     // This many orders end before each fault, and during it.
     let (rounds, orders) = if is_full() { (3, 60) } else { (1, 10) };
-    let mut cluster = Cluster::start("orders");
+    let mut cluster = create("orders");
     let next_order = AtomicU64::new(1);
 
     thread::scope(|scope| {
         let (ended_sender, ended) = mpsc::channel();
         for client in 0..CLIENTS {
-            let folder = cluster.folder();
+            let folder = cluster.directory().to_owned();
             let ended = ended_sender.clone();
             let next_order = &next_order;
-            scope.spawn(move || place_orders(folder, client % NODES + 1, next_order, &ended));
+            scope.spawn(move || place_orders(&folder, client % NODES + 1, next_order, &ended));
         }
         drop(ended_sender);
 
         for _ in 0..rounds {
             wait_for_additions(&ended, orders);
-            let killed = cluster.kill_leader();
+            let killed = kill_leader(&mut cluster);
             wait_for_additions(&ended, orders);
-            cluster.restart(killed);
+            start(&mut cluster, killed);
 
             // Each client soon waits for the paused node, so another one waits for the next leader.
             #[cfg(unix)]
             {
                 wait_for_additions(&ended, orders);
-                let paused = cluster.leader();
-                let mut client = Client::new(cluster.folder(), paused % NODES + 1);
-                cluster.pause(paused, || {
-                    for _ in 0..orders {
-                        place_order(&mut client, next_order.fetch_add(1, Ordering::Relaxed));
-                    }
-                });
+                let paused = super::cluster::leader(&cluster);
+                let mut client = Client::new(cluster.directory(), paused % NODES + 1);
+                cluster[paused].signal("STOP");
+                for _ in 0..orders {
+                    place_order(&mut client, next_order.fetch_add(1, Ordering::Relaxed));
+                }
+                cluster[paused].signal("CONT");
             }
 
             wait_for_additions(&ended, orders);
-            let wiped = cluster.leader();
+            let wiped = kill_leader(&mut cluster);
             cluster.wipe(wiped);
             wait_for_additions(&ended, orders);
-            cluster.restart(wiped);
-            cluster.replace_disk(wiped, wiped % NODES + 1);
+            start(&mut cluster, wiped);
+            replace_disk(&cluster, wiped);
         }
     });
 
-    check_calls(&fs::read_to_string(calls_file(&cluster.folder())).unwrap(), next_order.into_inner() - 1);
+    check_calls(&fs::read_to_string(calls_file(cluster.directory())).unwrap(), next_order.into_inner() - 1);
 }
 
 /// Places orders until the receiver is gone.
-fn place_orders(folder: PathBuf, node: u64, next_order: &AtomicU64, ended: &Sender<()>) {
-    let mut client = Client::new(folder.clone(), node);
+fn place_orders(folder: &Path, node: usize, next_order: &AtomicU64, ended: &Sender<()>) {
+    let mut client = Client::new(folder, node);
     let mut other = Client::new(folder, node % NODES + 1);
     loop {
         let order = next_order.fetch_add(1, Ordering::Relaxed);

@@ -6,14 +6,17 @@ pub(super) mod v2;
 
 use std::{sync::mpsc, thread};
 
-use quorate_sim::{depth::is_full, harness::eventually};
+use quorate_sim::{
+    depth::is_full,
+    harness::{Cluster, eventually},
+};
 use rust_decimal::Decimal;
 use serde_json::{Value, json};
 
 use super::{
     check_sum,
     client::{Client, Kind, Outcomes, add_numbers},
-    cluster::{Cluster, NODES},
+    cluster::{NODES, Setting, create, kill, kill_leader, start},
     final_sum, wait_for_additions,
 };
 
@@ -32,11 +35,11 @@ fn cents(amount: Decimal) -> i64 {
 }
 
 pub(crate) fn a_shop_survives_a_deployment_and_rollbacks() {
-    let mut cluster = Cluster::start(V1);
+    let mut cluster = create(V1);
     let (ended_sender, ended) = mpsc::channel();
     let clients: Vec<_> = (1..=NODES)
         .map(|node| {
-            let client = Client::new(cluster.folder(), node);
+            let client = Client::new(cluster.directory(), node);
             let ended = ended_sender.clone();
             thread::spawn(move || add_numbers(client, Kind::InSession, &ended))
         })
@@ -45,8 +48,8 @@ pub(crate) fn a_shop_survives_a_deployment_and_rollbacks() {
 
     // Among this many sales, a client has bought each of its ten counts.
     let wait_for_sales = || wait_for_additions(&ended, if is_full() { 300 } else { 30 });
-    let deploy = |cluster: &mut Cluster, id, version| {
-        cluster.deploy(id, version);
+    let deploy = |cluster: &mut Cluster<Setting>, id, version| {
+        restart_with(cluster, id, version);
         on_node(cluster, id, "read");
         wait_for_sales();
     };
@@ -55,9 +58,9 @@ pub(crate) fn a_shop_survives_a_deployment_and_rollbacks() {
     for id in 1..=NODES {
         on_node(&cluster, id, "compact");
     }
-    let killed = cluster.kill_leader();
+    let killed = kill_leader(&mut cluster);
     wait_for_sales();
-    cluster.restart(killed);
+    start(&mut cluster, killed);
     on_node(&cluster, killed, "read");
 
     for id in 1..=NODES {
@@ -71,7 +74,7 @@ pub(crate) fn a_shop_survives_a_deployment_and_rollbacks() {
     deploy(&mut cluster, 3, V2);
 
     // Once the new field is set, it stops at that in the log, and then in the snapshot.
-    Client::new(cluster.folder(), 1).ask_until_known("coupon");
+    Client::new(cluster.directory(), 1).ask_until_known("coupon");
     on_node(&cluster, 3, "read");
     assert_rollback_fails(&mut cluster, "cannot decode the command");
     deploy(&mut cluster, 3, V2);
@@ -87,33 +90,39 @@ pub(crate) fn a_shop_survives_a_deployment_and_rollbacks() {
     check_new_commands(&mut cluster, sold);
 }
 
+fn restart_with(cluster: &mut Cluster<Setting>, id: usize, version: Setting) {
+    cluster.settings = version;
+    kill(cluster, id);
+    start(cluster, id);
+}
+
 /// Repeats a request until this node has served it, which then replies with its id.
-fn on_node(cluster: &Cluster, id: u64, request: &str) {
-    let is_served = || Client::new(cluster.folder(), id).ask(request) == id.try_into().ok();
+fn on_node(cluster: &Cluster<Setting>, id: usize, request: &str) {
+    let is_served = || Client::new(cluster.directory(), id).ask(request) == id.try_into().ok();
     eventually(request, || is_served().then_some(()));
 }
 
-fn assert_rollback_fails(cluster: &mut Cluster, words: &str) {
-    cluster.deploy(3, V1);
-    let why = cluster.why_ended(3);
+fn assert_rollback_fails(cluster: &mut Cluster<Setting>, words: &str) {
+    restart_with(cluster, 3, V1);
+    let why = cluster[3].line();
     assert!(why.contains(words), "{why}");
     assert!(why.contains(r#"this program would drop or change the field "coupon""#), "{why}");
 }
 
 /// Uses the wider integer and the new variant, and checks the state of each node after a restart.
-fn check_new_commands(cluster: &mut Cluster, sold: i64) {
+fn check_new_commands(cluster: &mut Cluster<Setting>, sold: i64) {
     const MANY: i64 = 5_000_000_000;
 
-    let mut client = Client::new(cluster.folder(), 1);
+    let mut client = Client::new(cluster.directory(), 1);
     let session = client.ask_until_known("open");
     assert_eq!(client.ask_until_known(&format!("add {MANY} in {session} 1")), sold + MANY);
     client.ask_until_known(&format!("discount in {session} 2"));
 
     for id in 1..=NODES {
-        cluster.deploy(id, V2);
+        restart_with(cluster, id, V2);
         on_node(cluster, id, "read");
 
-        let mut client = Client::new(cluster.folder(), id);
+        let mut client = Client::new(cluster.directory(), id);
         assert_eq!(client.ask_until_known("cents"), (sold + MANY - 1) * cents(PRICE));
         assert_eq!(client.ask_until_known("intact sales"), 11, "those of 1 to 10 items, and of many");
     }

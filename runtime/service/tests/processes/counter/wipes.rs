@@ -20,15 +20,15 @@ use quorate_sim::depth::is_full;
 
 use super::{
     client::{Client, Kind},
-    cluster::{Cluster, NODES},
+    cluster::{NODES, create, kill, replace_disk, start},
 };
 
 /// How many rounds a client runs if it visits one node.
 const ROUNDS: u64 = 5;
 
 pub(crate) fn each_client_gets_its_own_replies() {
-    let mut cluster = Cluster::start("default");
-    let load = Load { folder: cluster.folder(), ..Load::default() };
+    let mut cluster = create("default");
+    let load = Load { folder: cluster.directory().to_owned(), ..Load::default() };
     for id in 1..=NODES {
         load.visit(id, || {});
     }
@@ -45,12 +45,13 @@ pub(crate) fn each_client_gets_its_own_replies() {
         for id in 1..=wiped {
             // Without the other node there is no quorum, so the wiped one cannot catch up before its clients come.
             let other = id % NODES + 1;
+            kill(&mut cluster, id);
             cluster.wipe(id);
-            cluster.kill(other);
-            cluster.restart(id);
+            kill(&mut cluster, other);
+            start(&mut cluster, id);
             load.visit(id, || {
-                cluster.restart(other);
-                cluster.replace_disk(id, other);
+                start(&mut cluster, other);
+                replace_disk(&cluster, id);
             });
         }
     });
@@ -77,7 +78,7 @@ struct Load {
 
 impl Load {
     /// Starts new clients of this node, calls `meanwhile`, and waits until they have finished their rounds.
-    fn visit(&self, node: u64, meanwhile: impl FnOnce()) {
+    fn visit(&self, node: usize, meanwhile: impl FnOnce()) {
         thread::scope(|scope| {
             for kind in [Kind::Plain, Kind::Plain, Kind::Plain, Kind::InSession] {
                 scope.spawn(move || self.run(node, kind, |round| round > ROUNDS));
@@ -87,8 +88,8 @@ impl Load {
     }
 
     /// Acts as a client that begins with this node.
-    fn run(&self, node: u64, kind: Kind, is_over: impl Fn(u64) -> bool) {
-        let mut client = Client::new(self.folder.clone(), node);
+    fn run(&self, node: usize, kind: Kind, is_over: impl Fn(u64) -> bool) {
+        let mut client = Client::new(&self.folder, node);
         let session = (kind == Kind::InSession).then(|| client.ask_until_known("open"));
         self.sessions.lock().unwrap().extend(session);
 
