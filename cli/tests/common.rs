@@ -8,7 +8,7 @@
     reason = "these tests wait for real processes, and fail loudly"
 )]
 
-use core::{cell::Cell, fmt::Write as _};
+use core::{cell::Cell, fmt::Write as _, ops::RangeInclusive};
 use std::{
     ffi::OsStr,
     fs,
@@ -20,7 +20,7 @@ use std::{
     time::Duration,
 };
 
-use quorate_sim::harness;
+use quorate_sim::harness::{self, Cluster};
 pub use quorate_sim::harness::{Process, TIMEOUT, eventually};
 use tempfile::TempDir;
 
@@ -214,16 +214,15 @@ fn first_port_of_block(number: u32) -> u16 {
     LOWEST_PORT + group * GROUP_PORTS + block_in_group * BLOCK_PORTS
 }
 
-/// Several nodes, each started with `quorate serve`.
+/// A cluster of `quorate serve`, with ports for ten nodes.
 pub struct Nodes {
-    pub folder: TempDir,
+    pub cluster: Cluster,
     /// The client port of node 1.
     pub port: u16,
-    count: u16,
+    /// The ids that the nodes and the clients are given.
+    pub members: RangeInclusive<u16>,
     /// More options of `quorate serve`.
     options: &'static [&'static str],
-    /// The process of each node, or `None` if it was killed.
-    running: Vec<Option<Process>>,
 }
 
 impl Nodes {
@@ -243,17 +242,23 @@ impl Nodes {
 
     /// Nodes that have never run.
     pub fn new(count: u16, options: &'static [&'static str]) -> Self {
-        let folder = tempfile::tempdir().unwrap();
-        let port = free_ports(count);
-        Self { folder, port, count, options, running: (0..count).map(|_| None).collect() }
+        let port = free_ports(BLOCK_PORTS);
+        let addresses = (port..port + BLOCK_PORTS).map(|port| format!("127.0.0.1:{port}"));
+        let cluster = Cluster::new(addresses, (), |cluster, subcommand, id| {
+            let mut command =
+                quorate(&[subcommand, "--id", &id.to_string(), "--client", cluster.address(id)]);
+            command.arg("--data").arg(cluster.path(id));
+            command
+        });
+        Self { cluster, port, members: 1..=count, options }
     }
 
-    pub fn ids(&self) -> impl Iterator<Item = u16> + use<> {
-        1..=self.count
+    pub fn ids(&self) -> RangeInclusive<u16> {
+        self.members.clone()
     }
 
     pub fn data(&self, id: u16) -> PathBuf {
-        self.folder.path().join(format!("n{id}"))
+        self.cluster.path(id.into())
     }
 
     pub fn client_port(&self, id: u16) -> u16 {
@@ -262,7 +267,7 @@ impl Nodes {
 
     /// The address of a node, for `--client`.
     pub fn address(&self, id: u16) -> String {
-        format!("127.0.0.1:{}", self.client_port(id))
+        self.cluster.address(id.into()).to_owned()
     }
 
     /// `--client` for each node.
@@ -299,68 +304,68 @@ impl Nodes {
     }
 
     pub fn restart(&mut self, id: u16) {
-        self.restart_with(id, |arguments| quorate(arguments));
+        self.run(id, self.serve(id, self.ids(), &[]));
     }
 
     /// Starts a node with `--restore`.
     pub fn start_from(&mut self, id: u16, dump: &str) {
-        self.restart_with(id, |arguments| quorate(&[arguments, &["--restore", dump]].concat()));
+        self.run(id, self.serve(id, self.ids(), &["--restore", dump]));
     }
 
     /// Starts a node with the command that `make_command` builds from the node's arguments.
     pub fn restart_with(&mut self, id: u16, make_command: impl FnOnce(&[&str]) -> Command) {
         let arguments = self.arguments(id);
         let arguments: Vec<&str> = arguments.iter().map(String::as_str).collect();
-        let running = Process::start(make_command(&arguments));
-        running.wait_for("ready node=");
-        *self.slot(id) = Some(running);
+        self.run(id, make_command(&arguments));
+    }
+
+    /// Starts a node with this command, and waits until it accepts clients.
+    pub fn run(&mut self, id: u16, command: Command) {
+        let node = Process::start(command);
+        node.wait_for("ready node=");
+        self.cluster.nodes.insert(id.into(), node);
+    }
+
+    /// The command that runs a node with these values of `--peer`.
+    pub fn serve(&self, id: u16, peers: impl IntoIterator<Item = u16>, flags: &[&str]) -> Command {
+        let mut command = self.cluster.command("serve", id.into());
+        command.args(self.options).args(flags);
+        for peer in peers {
+            command.args(["--peer", &format!("{peer}={}", self.peer_address(peer))]);
+        }
+        command
     }
 
     /// The arguments of `quorate` that run a node.
     pub fn arguments(&self, id: u16) -> Vec<String> {
-        let data = self.data(id);
-        let own = [
-            "serve",
-            "--id",
-            &id.to_string(),
-            "--data",
-            data.to_str().unwrap(),
-            "--client",
-            &self.address(id),
-        ];
-        let mut arguments: Vec<String> =
-            own.iter().chain(self.options).map(|word| (*word).to_owned()).collect();
-        for other in self.ids() {
-            arguments.extend(["--peer".to_owned(), format!("{other}={}", self.peer_address(other))]);
-        }
-        arguments
+        self.serve(id, self.ids(), &[]).get_args().map(|word| word.to_str().unwrap().to_owned()).collect()
     }
 
     pub fn running(&mut self, id: u16) -> &mut Process {
-        self.slot(id).as_mut().unwrap()
+        self.cluster.nodes.get_mut(&usize::from(id)).unwrap()
     }
 
-    /// Kills a node as `kill -9` does, by dropping its process.
     pub fn kill(&mut self, id: u16) {
-        *self.slot(id) = None;
+        self.cluster.kill(id.into());
     }
 
-    fn slot(&mut self, id: u16) -> &mut Option<Process> {
-        self.running.get_mut(usize::from(id) - 1).unwrap()
+    pub fn wipe(&mut self, id: u16) {
+        self.cluster.wipe(id.into());
     }
 
     /// Waits for a leader that a majority follows.
     pub fn leader(&mut self) -> u16 {
-        let alive: Vec<u16> = self.ids().filter(|id| self.slot(*id).is_some()).collect();
-        for node in self.running.iter().flatten() {
-            wait_for_a_leader_among(node, &alive);
+        let alive: Vec<u16> =
+            self.ids().filter(|id| self.cluster.nodes.contains_key(&usize::from(*id))).collect();
+        for id in &alive {
+            wait_for_a_leader_among(self.running(*id), &alive);
         }
 
         eventually("a leader", || {
             let reported_leaders: Vec<u16> =
                 alive.iter().filter_map(|id| self.info(*id, "raft_leader")?.parse().ok()).collect();
             alive.iter().copied().find(|id| {
-                reported_leaders.iter().filter(|leader| *leader == id).count() > usize::from(self.count) / 2
+                reported_leaders.iter().filter(|leader| *leader == id).count() > self.ids().len() / 2
             })
         })
     }

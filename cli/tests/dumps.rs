@@ -64,8 +64,7 @@ fn a_node_with_another_dump_or_none_serves_nothing_until_its_disk_is_replaced() 
 
     nodes.start_from(3, &other);
     nodes.running(3).wait_for("another cluster");
-    nodes.kill(3);
-    fs::remove_dir_all(nodes.data(3)).unwrap();
+    nodes.wipe(3);
 
     nodes.restart(3);
     assert_eq!(output(&["init", "--client", &nodes.address(3)]).status.code(), Some(FAILURE));
@@ -111,7 +110,7 @@ fn the_data_of_one_surviving_node_is_rescued_into_a_new_cluster() {
     assert_eq!(nodes.client(1).call(&["GET", "a"]).as_deref(), Some("1"));
 
     let data = nodes.data(1);
-    let file = nodes.folder.path().join("rescued.quorate");
+    let file = nodes.cluster.directory().join("rescued.quorate");
     let data = data.to_str().unwrap();
     let file = file.to_str().unwrap();
     let running = output(&["rescue", data, file]);
@@ -128,7 +127,7 @@ fn the_data_of_one_surviving_node_is_rescued_into_a_new_cluster() {
     new.start_from(1, file);
     assert_value(&new, 1, "1");
 
-    let missing = output(&["rescue", nodes.folder.path().join("n9").to_str().unwrap(), file]);
+    let missing = output(&["rescue", nodes.cluster.directory().join("n9").to_str().unwrap(), file]);
     assert_contains(&stderr(&missing), "not the data directory of a node");
 }
 
@@ -206,7 +205,7 @@ fn a_node_warns_of_a_torn_tail_but_not_of_an_intact_one() {
 fn a_rescue_reports_a_torn_tail_and_changes_nothing() {
     let nodes = killed_node();
     let data = nodes.data(1);
-    let file = nodes.folder.path().join("rescued");
+    let file = nodes.cluster.directory().join("rescued");
     let rescue = || output(&["rescue", data.to_str().unwrap(), file.to_str().unwrap()]);
     assert_eq!(stderr(&rescue()), "");
 

@@ -109,7 +109,7 @@ fn text_that_would_be_misread_is_rejected_in_a_file_and_on_standard_input() {
 #[test]
 fn commands_on_standard_input_are_the_same_in_each_encoding() {
     let nodes = Nodes::start(1);
-    let file = nodes.folder.path().join("commands");
+    let file = nodes.cluster.directory().join("commands");
     for bytes in encodings("SET name Müller\nGET name\n") {
         fs::write(&file, &bytes).unwrap();
         let replies = with_input(&["client", "--client", &nodes.address(1)], &file);
@@ -142,7 +142,7 @@ fn gossip_reports_a_line_that_is_not_utf8_and_reads_on() {
 #[test]
 fn a_script_of_the_client_stops_at_a_line_that_is_not_utf8() {
     let nodes = Nodes::start(1);
-    let file = nodes.folder.path().join("commands");
+    let file = nodes.cluster.directory().join("commands");
     fs::write(&file, b"PING\nSET name M\xfcller\nPING\n").unwrap();
 
     let client = with_input(&["client", "--client", &nodes.address(1)], &file);

@@ -68,7 +68,7 @@ fn init_fails_once_an_empty_node_finds_its_cluster() {
     for id in nodes.ids() {
         nodes.kill(id);
     }
-    fs::remove_dir_all(nodes.data(3)).unwrap();
+    nodes.wipe(3);
     nodes.restart(3);
     let mut init = Process::start(quorate(&["init", "--client", &nodes.address(3)]));
     init.wait_for("the new cluster waits for node 1");

@@ -33,22 +33,17 @@ fn start() -> Nodes {
     )
 }
 
-fn wipe(nodes: &mut Nodes, id: u16) {
-    nodes.kill(id);
-    fs::remove_dir_all(nodes.data(id)).unwrap();
-}
-
 /// Kills a node, and moves its directory away, as if its disk were not mounted. Returns where the directory is.
 fn set_aside(nodes: &mut Nodes, id: u16) -> PathBuf {
     nodes.kill(id);
-    let aside = tempfile::tempdir_in(nodes.folder.path()).unwrap().keep().join("data");
+    let aside = tempfile::tempdir_in(nodes.cluster.directory()).unwrap().keep().join("data");
     fs::rename(nodes.data(id), &aside).unwrap();
     aside
 }
 
 /// Starts a node with a directory that was set aside, and deletes its current one.
 fn restart_with_directory(nodes: &mut Nodes, id: u16, aside: PathBuf) {
-    wipe(nodes, id);
+    nodes.wipe(id);
     fs::rename(aside, nodes.data(id)).unwrap();
     nodes.restart(id);
 }
@@ -90,7 +85,7 @@ fn each_node_is_wiped_in_turn_under_load_and_the_history_is_linearizable() {
         for (id, leader) in wipes.into_iter().take(if is_full() { 4 } else { 2 }) {
             make_leader(nodes, leader);
             load.wait_for_more_writes();
-            wipe(nodes, id);
+            nodes.wipe(id);
             load.wait_for_more_writes();
 
             nodes.restart(id);
@@ -121,7 +116,7 @@ fn a_replacement_can_be_repeated_at_each_step() {
     assert_changes_nothing(&nodes);
 
     // The command is interrupted after the removal, and then while it waits for the node.
-    wipe(&mut nodes, 3);
+    nodes.wipe(3);
     nodes.leader();
     eventually("a removal", || output_of(nodes.member("remove 3")).status.success().then_some(()));
     Process::start(nodes.member(&nodes.replace_disk_words(3))).wait_for("node 3 does not respond");
@@ -141,7 +136,7 @@ fn a_rolling_restart_with_a_wrong_path_stops_at_the_first_node_until_the_path_is
     let metrics = nodes.client_port(1) + METRICS_PORT_OFFSET;
     let restart = |nodes: &mut Nodes, data: &str| {
         let right = nodes.data(1);
-        let used = nodes.folder.path().join(data);
+        let used = nodes.cluster.directory().join(data);
         nodes.running(1).stop();
         nodes.restart_with(1, |arguments| {
             let path = |word: &&'_ str| if right == **word { used.clone() } else { PathBuf::from(word) };
@@ -171,7 +166,7 @@ fn a_rolling_restart_with_a_wrong_path_stops_at_the_first_node_until_the_path_is
     assert!(!may_stop(&nodes, 3));
     set(&nodes, 2, "meanwhile");
 
-    restart(&mut nodes, "n1");
+    restart(&mut nodes, "1");
     eventually("readiness", || http_get(metrics, "/ready").starts_with("HTTP/1.1 200 ").then_some(()));
     eventually("a quorum without node 2", || may_stop(&nodes, 2).then_some(()));
     nodes.kill(2);
@@ -188,7 +183,7 @@ fn with_two_of_three_directories_lost_the_cluster_stays_down_and_says_why() {
     make_leader(&mut nodes, 3);
 
     let first = set_aside(&mut nodes, 1);
-    wipe(&mut nodes, 2);
+    nodes.wipe(2);
     for id in [1, 2] {
         nodes.restart(id);
     }
@@ -263,10 +258,10 @@ fn a_survivor_that_is_started_by_mistake_takes_no_part_in_the_cluster_of_its_res
     set(&nodes, 3, "before");
     let survivor = set_aside(&mut nodes, 3);
     for id in [1, 2] {
-        wipe(&mut nodes, id);
+        nodes.wipe(id);
     }
 
-    let dump = nodes.folder.path().join("dump");
+    let dump = nodes.cluster.directory().join("dump");
     let dump = dump.to_str().unwrap();
     success("rescue", &[survivor.to_str().unwrap(), dump]);
     for id in nodes.ids() {

@@ -7,10 +7,10 @@
 )]
 
 use std::{
-    collections::BTreeMap,
     io::{self, Write as _},
     net::{Shutdown, TcpListener, TcpStream},
-    process::{Command, Output},
+    ops::RangeInclusive,
+    process::Output,
     sync::{
         Arc, Mutex,
         atomic::{AtomicBool, Ordering},
@@ -19,136 +19,40 @@ use std::{
 };
 
 use quorate_sim::depth::is_full;
-use tempfile::TempDir;
 
 use crate::{
     common::{
-        Client, METRICS_PORT_OFFSET, Nodes, PEER_PORT_OFFSET, Process, assert_contains, eventually,
-        free_ports, http_get, init, output, output_of, quorate, stderr, stdout, success,
-        wait_for_a_leader_among,
+        Client, METRICS_PORT_OFFSET, Nodes, Process, assert_contains, eventually, http_get, init, output,
+        output_of, stderr, stdout, success, wait_for_a_leader_among,
     },
     exit_code::FAILURE,
 };
 
-/// Nodes that may come and go.
-struct Cluster {
-    folder: TempDir,
-    /// The client port of node 1.
-    port: u16,
-    running: BTreeMap<u16, Process>,
-    /// The ports of all members for clients.
-    clients: Arc<Mutex<Vec<u16>>>,
+const LOG: &[&str] = &["--log", "info"];
+
+/// Starts a node that is not a member yet, with `--join`.
+fn start_joining(nodes: &mut Nodes, id: u16, flags: &[&str]) {
+    let mut command = nodes.serve(id, nodes.ids().chain([id]), flags);
+    command.arg("--join");
+    nodes.run(id, command);
 }
 
-impl Cluster {
-    /// Reserves ports for the nodes up to `last`.
-    fn new(last: u16) -> Self {
-        let folder = tempfile::tempdir().unwrap();
-        Self { folder, port: free_ports(last), running: BTreeMap::new(), clients: Arc::default() }
-    }
+/// Runs `quorate member`, which must succeed, and returns its standard output.
+#[track_caller]
+fn change(nodes: &Nodes, words: &str) -> String {
+    let changed = output_of(nodes.member(words));
+    assert!(changed.status.success(), "{words}: {}", stderr(&changed));
+    stdout(&changed)
+}
 
-    /// Starts the nodes from 1 to `count`, and reserves ports for others up to `last`.
-    fn start(count: u16, last: u16) -> Self {
-        let mut cluster = Self::new(last);
-        let ids: Vec<u16> = (1..=count).collect();
-        for id in &ids {
-            cluster.start_member(*id, &ids);
-        }
+/// The output of `quorate member list --json`, or null.
+fn view(nodes: &Nodes) -> serde_json::Value {
+    serde_json::from_slice(&output_of(nodes.member("list --json")).stdout).unwrap_or_default()
+}
 
-        init(cluster.port);
-        cluster.use_clients(&ids);
-        for node in cluster.running.values() {
-            wait_for_a_leader_among(node, &ids);
-        }
-        cluster
-    }
-
-    /// Starts a node as an initial member of a cluster with these members.
-    fn start_member(&mut self, id: u16, members: &[u16]) {
-        self.start_node(id, members, &[]);
-    }
-
-    /// Starts a node with `--join`, for the running cluster with these members.
-    fn start_joining(&mut self, id: u16, members: &[u16]) {
-        self.start_node(id, members, &["--join"]);
-    }
-
-    fn start_node(&mut self, id: u16, members: &[u16], flags: &[&str]) {
-        let running = Process::start(self.serve(id, members, flags));
-        running.wait_for("ready node=");
-        self.running.insert(id, running);
-    }
-
-    fn serve(&self, id: u16, members: &[u16], flags: &[&str]) -> Command {
-        let data = self.folder.path().join(format!("n{id}"));
-        let mut command = quorate(&["serve", "--log", "info", "--data", data.to_str().unwrap()]);
-        command.args(["--id", &id.to_string(), "--client", &self.client(id).to_string()]);
-        command.args(flags);
-
-        for peer in members.iter().filter(|peer| **peer != id).chain([&id]) {
-            command.args(["--peer".to_owned(), format!("{peer}={}", self.peer(*peer))]);
-        }
-        command
-    }
-
-    const fn client(&self, id: u16) -> u16 {
-        self.port + id - 1
-    }
-
-    /// The port for the other nodes.
-    const fn peer(&self, id: u16) -> u16 {
-        self.port + PEER_PORT_OFFSET + id - 1
-    }
-
-    /// Directs the writers and `quorate member` to these nodes.
-    fn use_clients(&self, members: &[u16]) {
-        *self.clients.lock().unwrap() = members.iter().map(|id| self.client(*id)).collect();
-    }
-
-    /// `quorate member`, with the addresses of all members.
-    fn arguments(&self, words: &str) -> Vec<String> {
-        let clients = self.clients.lock().unwrap().clone();
-        let clients = clients.iter().flat_map(|port| ["--client".to_owned(), port.to_string()]);
-        ["member"].into_iter().chain(words.split(' ')).map(str::to_owned).chain(clients).collect()
-    }
-
-    fn member(&self, words: &str) -> Output {
-        output(&self.arguments(words))
-    }
-
-    fn replace(&self, old: u16, new: u16) {
-        let replaced = self.member(&format!("replace {old} {new} {}", self.peer(new)));
-        assert!(replaced.status.success(), "{}", stderr(&replaced));
-    }
-
-    /// Begins to replace a member by a node that does not run yet.
-    fn begin_to_replace(&self, old: u16, new: u16) -> Process {
-        let arguments = self.arguments(&format!("replace {old} {new} {}", self.peer(new)));
-        let running = Process::start(quorate(&arguments));
-        running.wait_for(&format!("node {new} does not respond"));
-        running
-    }
-
-    fn leader(&self) -> u16 {
-        eventually("a leader", || {
-            let view: serde_json::Value = serde_json::from_slice(&self.member("list --json").stdout).ok()?;
-            view["leader"].as_u64()?.try_into().ok()
-        })
-    }
-
-    fn wait_for_log(&self, id: u16, words: &str) {
-        self.running[&id].wait_for(words);
-    }
-
-    /// Kills a node as `kill -9` does, by dropping its process.
-    fn kill(&mut self, id: u16) {
-        self.running.remove(&id);
-    }
-
-    /// Asks a node to stop, as an operator would.
-    fn stop(&mut self, id: u16) {
-        self.running.remove(&id).unwrap().stop();
-    }
+/// Repeats a command until it gets this reply.
+fn call(nodes: &Nodes, id: u16, words: &[&str], reply: &str) {
+    eventually(reply, || (Client::open(nodes.client_port(id))?.call(words)? == reply).then_some(()));
 }
 
 /// A client that sets a new key and increments a counter in turns, at any member, until it is told to stop.
@@ -174,9 +78,9 @@ struct WriteLog {
 }
 
 impl Writer {
-    fn start(cluster: &Cluster, name: &'static str) -> Self {
+    /// `clients` has the ports of all members.
+    fn start(clients: Arc<Mutex<Vec<u16>>>, name: &'static str) -> Self {
         let stop = Arc::new(AtomicBool::new(false));
-        let clients = Arc::clone(&cluster.clients);
         let stopped = Arc::clone(&stop);
         let thread = thread::spawn(move || {
             let mut written = WriteLog::default();
@@ -253,63 +157,72 @@ impl WriteLog {
 /// new node, and in the third the leader. The quick tier ends there.
 #[test]
 fn all_members_are_replaced_under_load() {
-    let mut cluster = Cluster::start(5, 10);
+    let mut nodes = Nodes::start_with(5, LOG);
+    let client_ports = |nodes: &Nodes| nodes.ids().map(|id| nodes.client_port(id)).collect();
+    let clients = Arc::new(Mutex::new(client_ports(&nodes)));
     let names = ["a", "b", "c"].into_iter().take(if is_full() { 3 } else { 1 });
-    let writers: Vec<_> = names.map(|name| (name, Writer::start(&cluster, name))).collect();
+    let writers: Vec<_> = names.map(|name| (name, Writer::start(Arc::clone(&clients), name))).collect();
 
     let replaced = if is_full() { 5 } else { 3 };
     for old in 1..=replaced {
         let new = old + 5;
-        let members = (old..old + 5).collect::<Vec<_>>();
+        let replace = format!("replace {old} {new} {}", nodes.peer_address(new));
+        // The new node does not run yet.
+        let begin_to_replace = |nodes: &Nodes| {
+            let replacing = Process::start(nodes.member(&replace));
+            replacing.wait_for(&format!("node {new} does not respond"));
+            replacing
+        };
         for (_, writer) in &writers {
             writer.resume();
         }
 
         match old {
             1 => {
-                cluster.kill(old);
-                cluster.start_joining(new, &members);
-                cluster.replace(old, new);
+                nodes.kill(old);
+                start_joining(&mut nodes, new, &[]);
+                change(&nodes, &replace);
             }
             2 => {
-                let mut replacing = cluster.begin_to_replace(old, new);
-                cluster.start_joining(new, &members);
-                cluster.kill(new);
-                cluster.start_joining(new, &members);
-                assert!(replacing.wait().success(), "{}", replacing.output());
+                let replacing = begin_to_replace(&nodes);
+                start_joining(&mut nodes, new, &[]);
+                nodes.kill(new);
+                start_joining(&mut nodes, new, &[]);
+                replacing.finish();
             }
             3 => {
-                let mut replacing = cluster.begin_to_replace(old, new);
-                let leader = cluster.leader();
-                cluster.kill(leader);
-                cluster.start_joining(new, &members);
-                assert!(replacing.wait().success(), "{}", replacing.output());
+                let replacing = begin_to_replace(&nodes);
+                let leader = eventually("a leader", || view(&nodes)["leader"].as_u64()?.try_into().ok());
+                nodes.kill(leader);
+                start_joining(&mut nodes, new, &[]);
+                replacing.finish();
 
                 let is_initial_member = leader <= 5;
                 if is_initial_member {
-                    cluster.start_member(leader, &members);
+                    nodes.restart(leader);
                 } else {
-                    cluster.start_joining(leader, &members);
+                    nodes.run(leader, nodes.serve(leader, nodes.ids(), &["--join"]));
                 }
             }
             _ => {
-                cluster.start_joining(new, &members);
-                cluster.replace(old, new);
+                start_joining(&mut nodes, new, &[]);
+                change(&nodes, &replace);
             }
         }
 
-        cluster.use_clients(&(old + 1..=new).collect::<Vec<_>>());
-        if cluster.running.contains_key(&old) {
-            cluster.stop(old);
+        nodes.members = old + 1..=new;
+        *clients.lock().unwrap() = client_ports(&nodes);
+        if let Some(mut node) = nodes.cluster.nodes.remove(&usize::from(old)) {
+            node.stop();
         }
     }
 
-    let view: serde_json::Value = serde_json::from_slice(&cluster.member("list --json").stdout).unwrap();
+    let view = view(&nodes);
     let members: Vec<_> = view["members"].as_array().unwrap().iter().map(|member| &member["id"]).collect();
     assert_eq!(members, (replaced + 1..=replaced + 5).collect::<Vec<_>>());
 
     let written: Vec<_> = writers.into_iter().map(|(name, writer)| (name, writer.finish())).collect();
-    let mut client = Client::open(cluster.client(replaced + 5)).unwrap();
+    let mut client = Client::open(nodes.client_port(replaced + 5)).unwrap();
     for (name, written) in written {
         assert!(written.keys.len() > 10, "{name} has written {} keys", written.keys.len());
         for key in &written.keys {
@@ -328,32 +241,28 @@ fn all_members_are_replaced_under_load() {
 
 #[test]
 fn a_member_is_added_and_removed() {
-    let mut cluster = Cluster::start(3, 4);
+    let mut nodes = Nodes::start_with(3, LOG);
     let listed = eventually("a leader in the list", || {
-        let listed = stdout(&cluster.member("list"));
+        let listed = stdout(&output_of(nodes.member("list")));
         listed.contains("member, leader").then_some(listed)
     });
     assert_eq!(listed.lines().count(), 4, "{listed}");
 
-    let metrics = cluster.client(4) + METRICS_PORT_OFFSET;
-    cluster.start_node(4, &[1, 2, 3], &["--join", "--metrics", &metrics.to_string()]);
-    let added = cluster.member(&format!("add 4 {}", cluster.peer(4)));
-    assert!(added.status.success(), "{}", stderr(&added));
-    assert_contains(&stdout(&added), &format!("4     127.0.0.1:{}  member", cluster.peer(4)));
-
-    let removed = cluster.member("remove 4");
-    assert!(removed.status.success(), "{}", stderr(&removed));
-    assert_eq!(stdout(&removed).lines().count(), 4);
+    let metrics = nodes.client_port(4) + METRICS_PORT_OFFSET;
+    start_joining(&mut nodes, 4, &["--metrics", &metrics.to_string()]);
+    let added = change(&nodes, &format!("add 4 {}", nodes.peer_address(4)));
+    assert_contains(&added, &format!("4     {}  member", nodes.peer_address(4)));
+    assert_eq!(change(&nodes, "remove 4").lines().count(), 4);
 
     // Both sides log why they are disconnected.
-    cluster.wait_for_log(4, "this node is being removed from the cluster: when that is complete, stop it");
-    cluster.wait_for_log(4, "refused: the connecting node is not a member");
+    nodes.running(4).wait_for("this node is being removed from the cluster: when that is complete, stop it");
+    nodes.running(4).wait_for("refused: the connecting node is not a member");
     eventually("a member that has refused the removed one", || {
-        cluster
-            .running
+        nodes
+            .cluster
+            .nodes
             .values()
-            .any(|node| node.output().contains("refused n4: the connecting node is not a member"))
-            .then_some(())
+            .find(|node| node.output().contains("refused n4: the connecting node is not a member"))
     });
 
     // The node can briefly have a leader again, so only a response between two pages without one counts.
@@ -362,14 +271,14 @@ fn a_member_is_added_and_removed() {
     eventually("the removal in /ready, without a leader", || {
         (is_leaderless() && names_removal() && is_leaderless()).then_some(())
     });
-    cluster.stop(4);
+    nodes.running(4).stop();
 
     for (words, expected_error) in [
         ("remove 9", "node 9 is not a member; the members are 1, 2, 3"),
         ("add 5 192.0.2.1:7105", "192.0.2.1:7105 is not a loopback address"),
         ("replace 3 3 7105", "the new node needs another id"),
     ] {
-        let rejected = cluster.member(words);
+        let rejected = output_of(nodes.member(words));
         assert_eq!(rejected.status.code(), Some(FAILURE));
         assert!(stderr(&rejected).contains(expected_error), "{words}: {}", stderr(&rejected));
     }
@@ -379,79 +288,73 @@ fn a_member_is_added_and_removed() {
 #[cfg(unix)]
 #[test]
 fn a_change_continues_after_ctrl_c() {
-    let cluster = Cluster::start(1, 2);
-    let arguments = cluster.arguments(&format!("add 2 {}", cluster.peer(2)));
+    let nodes = Nodes::start_with(1, LOG);
+    let arguments = ["member", "add", "2", &nodes.peer_address(2), "--client", &nodes.address(1)];
     let mut adding = Process::start(crate::common::interruptible(&arguments));
     adding.wait_for("node 2 does not respond");
     adding.signal("INT");
     assert_eq!(adding.wait().code(), Some(crate::exit_code::INTERRUPTED));
     assert_contains(&adding.output(), "`quorate member remove 2` cancels it");
-    assert!(stdout(&cluster.member("list")).contains("joining"));
+    assert!(stdout(&output_of(nodes.member("list"))).contains("joining"));
 
-    let undone = cluster.member("remove 2");
-    assert!(undone.status.success(), "{}", stderr(&undone));
-    assert!(!stdout(&undone).contains("joining"));
+    assert!(!change(&nodes, "remove 2").contains("joining"));
 }
 
 /// A `StatefulSet` keeps the volumes of pods that were scaled away, so they outlive a new installation.
 #[test]
 fn an_added_node_with_a_directory_of_an_earlier_cluster_is_rejected_until_that_is_set_aside() {
-    let mut cluster = Cluster::start(3, 4);
-    cluster.start_joining(4, &[1, 2, 3]);
-    let add = format!("add 4 {}", cluster.peer(4));
-    assert!(cluster.member(&add).status.success());
+    let mut nodes = Nodes::start_with(3, LOG);
+    start_joining(&mut nodes, 4, &[]);
+    let add = format!("add 4 {}", nodes.peer_address(4));
+    change(&nodes, &add);
 
-    cluster.running.clear();
+    nodes.cluster.kill_all();
     for id in 1..=3 {
-        std::fs::remove_dir_all(cluster.folder.path().join(format!("n{id}"))).unwrap();
+        nodes.wipe(id);
+        nodes.restart(id);
     }
+    init(nodes.port);
     for id in 1..=3 {
-        cluster.start_member(id, &[1, 2, 3]);
-    }
-    init(cluster.port);
-    for id in 1..=3 {
-        eventually("a write", || {
-            (Client::open(cluster.client(id))?.call(&["SET", "a", "new"])? == "OK").then_some(())
-        });
+        call(&nodes, id, &["SET", "a", "new"], "OK");
     }
 
-    cluster.start_joining(4, &[1, 2, 3]);
-    let mut adding = Process::start(quorate(&cluster.arguments(&add)));
-    cluster.wait_for_log(4, "belongs to another cluster");
+    start_joining(&mut nodes, 4, &[]);
+    let mut adding = Process::start(nodes.member(&add));
+    nodes.running(4).wait_for("belongs to another cluster");
 
-    cluster.kill(4);
-    std::fs::remove_dir_all(cluster.folder.path().join("n4")).unwrap();
-    cluster.start_joining(4, &[1, 2, 3]);
+    nodes.wipe(4);
+    start_joining(&mut nodes, 4, &[]);
     assert!(adding.wait().success());
     for id in 1..=4 {
-        eventually("a read", || {
-            (Client::open(cluster.client(id))?.call(&["GET", "a"])? == "new").then_some(())
-        });
+        call(&nodes, id, &["GET", "a"], "new");
     }
 }
 
 #[test]
 fn a_node_without_its_initial_members_does_not_start_alone_and_is_rescued() {
-    let mut cluster = Cluster::start(1, 2);
-    assert_eq!(Client::open(cluster.client(1)).unwrap().call(&["SET", "a", "kept"]).as_deref(), Some("OK"));
-    cluster.kill(1);
+    let mut nodes = Nodes::start_with(1, LOG);
+    assert_eq!(
+        Client::open(nodes.client_port(1)).unwrap().call(&["SET", "a", "kept"]).as_deref(),
+        Some("OK")
+    );
+    nodes.kill(1);
 
-    let data = cluster.folder.path().join("n1");
+    let data = nodes.data(1);
     std::fs::remove_file(data.join("MEMBERS")).unwrap();
-    let rejected = output_of(cluster.serve(1, &[1], &[]));
+    let rejected = output_of(nodes.serve(1, [1], &[]));
     assert_contains(&stderr(&rejected), "dump the directory with `quorate rescue`");
 
-    let dump = cluster.folder.path().join("n1.quorate");
+    let dump = nodes.cluster.directory().join("n1.quorate");
     let dump = dump.to_str().unwrap();
     success("rescue", &[data.to_str().unwrap(), dump]);
-    let restored = Process::start(cluster.serve(2, &[2], &["--restore", dump]));
+    let restored = Process::start(nodes.serve(2, [2], &["--restore", dump]));
     restored.wait_for("role=leader");
-    assert_eq!(Client::open(cluster.client(2)).unwrap().call(&["GET", "a"]).as_deref(), Some("kept"));
+    assert_eq!(Client::open(nodes.client_port(2)).unwrap().call(&["GET", "a"]).as_deref(), Some("kept"));
 }
 
 /// Connects to node 1 as node 2 of the first release, which sends messages without a notice. Returns when node 1
 /// has closed the connection.
-fn connect_without_a_notice(cluster: &Cluster) {
+fn connect_without_a_notice(nodes: &Nodes) {
     // The magic bytes, the protocol, the cluster's name, the sender, the receiver and the incarnation.
     let introduction: &[u8] = b"quorate\n\x01\x07quorate\x02\x01\x01";
     let mut frames = Vec::new();
@@ -459,25 +362,25 @@ fn connect_without_a_notice(cluster: &Cluster) {
         quorate_wire::frame::encode(u32::MAX, &mut frames, |frame| frame.write_all(body)).unwrap();
     }
 
-    let mut stream = TcpStream::connect(("127.0.0.1", cluster.peer(1))).unwrap();
+    let mut stream = TcpStream::connect(nodes.peer_address(1)).unwrap();
     stream.write_all(&frames).unwrap();
     io::copy(&mut stream, &mut io::sink()).unwrap();
 }
 
 #[test]
 fn a_peer_of_an_unsupported_version_is_logged_once_with_the_remedy() {
-    let mut cluster = Cluster::new(2);
-    cluster.start_member(1, &[1, 2]);
-    connect_without_a_notice(&cluster);
-    connect_without_a_notice(&cluster);
-    cluster.wait_for_log(1, "upgrade all nodes to 0.1.13 first");
+    let mut nodes = Nodes::new(2, LOG);
+    nodes.restart(1);
+    connect_without_a_notice(&nodes);
+    connect_without_a_notice(&nodes);
+    nodes.running(1).wait_for("upgrade all nodes to 0.1.13 first");
 
     // Once the peer is upgraded, it is accepted.
-    cluster.start_member(2, &[1, 2]);
-    init(cluster.port);
-    wait_for_a_leader_among(&cluster.running[&1], &[1, 2]);
+    nodes.restart(2);
+    init(nodes.port);
+    wait_for_a_leader_among(nodes.running(1), &[1, 2]);
 
-    let log = cluster.running[&1].output();
+    let log = nodes.running(1).output();
     assert_eq!(log.matches("upgrade all nodes to 0.1.13 first").count(), 1, "{log}");
 }
 
@@ -561,7 +464,7 @@ fn balance(ports: Vec<u16>) -> String {
 fn commands_through_a_load_balancer_reach_the_node_that_they_have_identified() {
     let nodes = Nodes::start(3);
     for id in nodes.ids() {
-        eventually("a write", || (nodes.client(id).call(&["SET", "a", "1"])? == "OK").then_some(()));
+        call(&nodes, id, &["SET", "a", "1"], "OK");
     }
     let balancer = balance(nodes.ids().map(|id| nodes.client_port(id)).collect());
     let has_snapshot = |id: &u16| nodes.info(*id, "raft_snapshot").unwrap() != "0";
@@ -632,45 +535,34 @@ fn the_view_of_a_lagging_node_does_not_count_as_a_reverted_change() {
 /// The recipe of the Kubernetes page, where all nodes have the same flags and the same list of peers.
 #[test]
 fn one_command_line_scales_a_cluster_from_three_nodes_to_five_and_back() {
-    const THREE: [u16; 3] = [1, 2, 3];
-    const FIVE: [u16; 5] = [1, 2, 3, 4, 5];
-
-    let call = |cluster: &Cluster, id: u16, words: &[&str], reply: &str| {
-        eventually(reply, || (Client::open(cluster.client(id))?.call(words)? == reply).then_some(()));
-    };
-    let update = |cluster: &mut Cluster, peers: &[u16]| {
-        for id in THREE.into_iter().rev() {
-            cluster.running.remove(&id).unwrap().stop();
-            cluster.start_member(id, peers);
-            call(cluster, id, &["GET", "greeting"], "hello");
+    let update = |nodes: &mut Nodes, peers: RangeInclusive<u16>| {
+        for id in [3, 2, 1] {
+            nodes.running(id).stop();
+            nodes.run(id, nodes.serve(id, peers.clone(), &[]));
+            call(nodes, id, &["GET", "greeting"], "hello");
         }
     };
-    let change = |cluster: &Cluster, words: &str| {
-        let changed = cluster.member(words);
-        assert!(changed.status.success(), "{words}: {}", stderr(&changed));
-    };
 
-    let mut cluster = Cluster::start(3, 5);
-    call(&cluster, 1, &["SET", "greeting", "hello"], "OK");
+    let mut nodes = Nodes::start_with(3, LOG);
+    call(&nodes, 1, &["SET", "greeting", "hello"], "OK");
 
     // The second round uses the same ids again.
     for _ in 0..if is_full() { 2 } else { 1 } {
         for id in [4, 5] {
-            cluster.start_member(id, &FIVE);
+            nodes.run(id, nodes.serve(id, 1..=5, &[]));
         }
         for id in [4, 5] {
-            change(&cluster, &format!("add {id} {}", cluster.peer(id)));
-            call(&cluster, id, &["GET", "greeting"], "hello");
+            change(&nodes, &format!("add {id} {}", nodes.peer_address(id)));
+            call(&nodes, id, &["GET", "greeting"], "hello");
         }
-        update(&mut cluster, &FIVE);
+        update(&mut nodes, 1..=5);
 
         for id in [5, 4] {
-            change(&cluster, &format!("remove {id}"));
+            change(&nodes, &format!("remove {id}"));
         }
         for id in [5, 4] {
-            cluster.running.remove(&id);
-            std::fs::remove_dir_all(cluster.folder.path().join(format!("n{id}"))).unwrap();
+            nodes.wipe(id);
         }
-        update(&mut cluster, &THREE);
+        update(&mut nodes, 1..=3);
     }
 }

@@ -5,7 +5,7 @@ use std::{fs, path::PathBuf};
 use crate::common::{Nodes, assert_contains, content, eventually, output, stderr};
 
 fn copy_path(nodes: &Nodes, id: u16) -> PathBuf {
-    nodes.folder.path().join(format!("copy-{id}"))
+    nodes.cluster.directory().join(format!("copy-{id}"))
 }
 
 /// Kills a node, and copies its directory.
@@ -20,8 +20,7 @@ fn copy(nodes: &mut Nodes, id: u16) {
 
 /// Kills a node, and replaces its directory by the copy.
 fn restore(nodes: &mut Nodes, id: u16) {
-    nodes.kill(id);
-    fs::remove_dir_all(nodes.data(id)).unwrap();
+    nodes.wipe(id);
     fs::rename(copy_path(nodes, id), nodes.data(id)).unwrap();
 }
 
@@ -81,7 +80,7 @@ fn the_node_with_the_newest_copy_exits_and_its_writes_can_be_rescued() {
     assert_contains(&stderr(&restarted), "quorate rescue");
     assert!(content(&nodes.data(3)) == before, "the directory has changed");
 
-    let dump = nodes.folder.path().join("dump");
+    let dump = nodes.cluster.directory().join("dump");
     let rescued = output(&["rescue", nodes.data(3).to_str().unwrap(), dump.to_str().unwrap()]);
     assert!(rescued.status.success(), "{}", stderr(&rescued));
     assert!(String::from_utf8_lossy(&fs::read(dump).unwrap()).contains("only on node 3"));
@@ -108,7 +107,7 @@ fn a_node_from_an_older_copy_stops_until_its_disk_is_replaced() {
         assert_contains(&stderr(&stopped), "quorate member replace-disk");
     }
 
-    fs::remove_dir_all(nodes.data(3)).unwrap();
+    nodes.wipe(3);
     nodes.restart(2);
     nodes.restart(3);
     nodes.replace_disk(3);

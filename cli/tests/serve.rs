@@ -10,7 +10,6 @@ use crate::{
     },
     exit_code::{FAILURE, USAGE},
 };
-use tempfile::TempDir;
 
 /// Starts a cluster of one node, which must fail, and returns its output.
 fn failed_start(data: impl AsRef<Path>, port: u16, more: &[&str]) -> Output {
@@ -28,12 +27,12 @@ fn assert_explains(output: &Output, error: &str, hint: &str) {
 }
 
 /// The directory of a node that has run once.
-fn used_directory() -> (TempDir, String) {
+fn used_directory() -> (Nodes, String) {
     let mut nodes = Nodes::start(1);
     assert_eq!(nodes.client(1).call(&["SET", "a", "1"]).as_deref(), Some("OK"));
     nodes.running(1).stop();
     let data = nodes.data(1).to_str().unwrap().to_owned();
-    (nodes.folder, data)
+    (nodes, data)
 }
 
 /// The arguments of the first node of a cluster of three, whose other nodes are off.

@@ -5,10 +5,7 @@ use std::{fs, thread};
 
 use quorate_sim::depth::is_full;
 
-use super::{
-    load::{Load, check_under_load},
-    wipe,
-};
+use super::load::{Load, check_under_load};
 use crate::common::{Nodes, content};
 
 /// Commands wait this long for a leader, which leaves time to restart the other nodes on a busy host.
@@ -46,7 +43,7 @@ fn clients_that_wait_for_a_wiped_node_get_their_own_replies() {
     check_under_load(&mut Nodes::start_with(3, &[PATIENCE]), |nodes, load| {
         load.wait_for_writes_on_each(nodes);
         for id in nodes.ids().filter(|id| is_full() || *id == 1) {
-            wipe(nodes, id);
+            nodes.wipe(id);
             restart_with_waiting_clients(nodes, id, load);
             load.wait_for_writes_on_each(nodes);
         }
@@ -62,7 +59,7 @@ fn clients_that_wait_for_a_node_with_an_old_copy_get_their_own_replies() {
         nodes.restart(3);
         load.wait_for_writes_on_each(nodes);
 
-        wipe(nodes, 3);
+        nodes.wipe(3);
         load.wait_for_more_writes();
         fs::create_dir(nodes.data(3)).unwrap();
         for (path, bytes) in copy {

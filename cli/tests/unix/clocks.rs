@@ -14,13 +14,13 @@ const HOUR_SECONDS: i64 = 3_600;
 
 fn start_three_nodes() -> Nodes {
     let nodes = Nodes::start_with(3, &["--election-timeout=1s"]);
-    compile_library(nodes.folder.path());
+    compile_library(nodes.cluster.directory());
     nodes
 }
 
 /// Restarts a node with a clock that is this far ahead.
 fn restart(nodes: &mut Nodes, id: u16, offset_seconds: i64) {
-    let directory = nodes.folder.path().to_owned();
+    let directory = nodes.cluster.directory().to_owned();
     nodes.kill(id);
     nodes.restart_with(id, |arguments| {
         let mut command = quorate(arguments);

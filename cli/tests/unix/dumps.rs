@@ -24,7 +24,7 @@ fn a_dump_replaces_regular_files_only() {
     assert_eq!(nodes.client(1).call(&["SET", "a", &more_than_a_pipe_holds]).as_deref(), Some("OK"));
 
     let [file, link, pipe, received] =
-        ["file", "link", "pipe", "received"].map(|name| nodes.folder.path().join(name));
+        ["file", "link", "pipe", "received"].map(|name| nodes.cluster.directory().join(name));
     assert!(dump(&nodes, &file).status.success());
 
     let dumped = fs::read(&file).unwrap();
@@ -61,7 +61,7 @@ fn a_dump_replaces_regular_files_only() {
 fn a_regular_file_below_dev_or_proc_is_replaced() {
     let nodes = Nodes::start(1);
     let memory = tempfile::tempdir_in("/dev/shm").unwrap();
-    let through_proc = format!("/proc/self/root{}/dump", nodes.folder.path().display());
+    let through_proc = format!("/proc/self/root{}/dump", nodes.cluster.directory().display());
 
     for file in [memory.path().join("dump"), through_proc.into()] {
         assert!(dump(&nodes, &file).status.success());
@@ -76,14 +76,15 @@ fn standard_output_gets_the_dump_alone_and_standard_input_restores_it() {
     let nodes = Nodes::start(1);
     assert_eq!(nodes.client(1).call(&["SET", "a", "1"]).as_deref(), Some("OK"));
 
-    let [file, link, redirected] = ["file", "link", "redirected"].map(|name| nodes.folder.path().join(name));
+    let [file, link, redirected] =
+        ["file", "link", "redirected"].map(|name| nodes.cluster.directory().join(name));
     assert!(dump(&nodes, &file).status.success());
 
     let dumped = fs::read(&file).unwrap();
     symlink("/dev/stdout", &link).unwrap();
     let call = |arguments: [&str; 2]| {
         let mut command = quorate(&arguments);
-        command.args(["--client", &nodes.address(1)]).current_dir(nodes.folder.path());
+        command.args(["--client", &nodes.address(1)]).current_dir(nodes.cluster.directory());
         command
     };
 
@@ -107,7 +108,7 @@ fn standard_output_gets_the_dump_alone_and_standard_input_restores_it() {
 #[test]
 fn only_the_owner_can_read_a_new_dump() {
     let mut nodes = Nodes::start(1);
-    let [dumped, rescued] = ["dumped", "rescued"].map(|name| nodes.folder.path().join(name));
+    let [dumped, rescued] = ["dumped", "rescued"].map(|name| nodes.cluster.directory().join(name));
     assert!(dump(&nodes, &dumped).status.success());
     assert_eq!(mode(&dumped), 0o600);
 
@@ -125,7 +126,7 @@ fn only_the_owner_can_read_a_new_dump() {
 fn a_rescue_never_writes_its_dump_into_the_data_directory() {
     let nodes = killed_node();
     let data = nodes.data(1);
-    let outside = |name: &str| nodes.folder.path().join(name);
+    let outside = |name: &str| nodes.cluster.directory().join(name);
     let wal = data.join("journal-0");
     symlink(&wal, outside("to-wal")).unwrap();
     symlink(data.join("journal-1"), outside("dangling")).unwrap();
@@ -138,7 +139,7 @@ fn a_rescue_never_writes_its_dump_into_the_data_directory() {
     for file in [wal.clone(), data.join("new"), "/dev/stdout".into(), "-".into()].into_iter().chain(linked) {
         let mut rescue = quorate(&["rescue"]);
         rescue.args([&data, &file]).stdout(File::options().append(true).open(&wal).unwrap());
-        let rejected = rescue.current_dir(nodes.folder.path()).output().unwrap();
+        let rejected = rescue.current_dir(nodes.cluster.directory()).output().unwrap();
         assert!(content(&data) == before, "{} has changed the data directory", file.display());
         assert_eq!(rejected.status.code(), Some(FAILURE));
         assert_contains(&stderr(&rejected), "belongs to the data directory");

@@ -2,11 +2,11 @@
 
 use std::{fs, io::Write as _, net::TcpStream, path::Path, process::Command};
 
+use quorate_sim::harness::Cluster;
 use rustix::{
     fs::{Mode, OFlags, open},
     process::{Pid, Resource, Rlimit, getrlimit, prlimit},
 };
-use tempfile::TempDir;
 
 use crate::{
     command::set,
@@ -24,43 +24,45 @@ pub(super) fn compile_library(directory: &Path) {
     assert!(status.success());
 }
 
-/// Nodes that run with `faults.c`. Their host name, or a file in their working directory, selects a fault.
-struct FaultyCluster {
-    directory: TempDir,
+struct Settings {
     host: &'static str,
     size: u16,
     /// The client port of node 1.
     port: u16,
 }
 
-impl FaultyCluster {
-    fn new(size: u16, host: &'static str) -> Self {
-        let directory = tempfile::tempdir().unwrap();
-        compile_library(directory.path());
-        Self { directory, host, size, port: free_ports(size) }
-    }
+/// Nodes that run with `faults.c`. Their host name, or a file in their working directory, selects a fault.
+fn faulty_cluster(size: u16, host: &'static str) -> Cluster<Settings> {
+    let cluster =
+        Cluster::new([], Settings { host, size, port: free_ports(size) }, |cluster, subcommand, id| {
+            let Settings { host, size, port } = cluster.settings;
+            let client = port + u16::try_from(id).unwrap() - 1;
+            let mut command = quorate(&[subcommand, &format!("--id={id}"), &format!("--data={id}")]);
+            command.arg(format!("--client={client}")).arg(format!("--listen={}", client + PEER_PORT_OFFSET));
+            command
+                .arg(format!("--metrics={}", client + METRICS_PORT_OFFSET))
+                .env("LD_PRELOAD", "./faults.so");
+            command.args(
+                (1..=size).map(|peer| format!("--peer={peer}={host}:{}", port + PEER_PORT_OFFSET + peer - 1)),
+            );
+            command
+        });
+    compile_library(cluster.directory());
+    cluster
+}
 
-    fn start(&self, id: u16) -> Process {
-        let mut command = quorate(&["serve"]);
-        command.arg(format!("--id={id}")).arg(format!("--data={id}"));
-        command.arg(format!("--client={}", self.port + id - 1));
-        command.arg(format!("--listen={}", self.port + PEER_PORT_OFFSET + id - 1));
-        command.arg(format!("--metrics={}", self.port + METRICS_PORT_OFFSET + id - 1));
-        for peer in 1..=self.size {
-            command.arg(format!("--peer={peer}={}:{}", self.host, self.port + PEER_PORT_OFFSET + peer - 1));
-        }
+fn start(cluster: &Cluster<Settings>, id: usize) -> Process {
+    Process::start(cluster.command("serve", id))
+}
 
-        command.current_dir(&self.directory).env("LD_PRELOAD", "./faults.so");
-        Process::start(command)
-    }
-
-    fn inject(&self, fault: &str) {
-        fs::write(self.directory.path().join(fault), "").unwrap();
-    }
-
-    fn heal(&self, fault: &str) {
-        fs::remove_file(self.directory.path().join(fault)).unwrap();
-    }
+/// Returns the cluster of one node, which has served a write, with its process and its client port.
+fn single_node() -> (Cluster<Settings>, Process, u16) {
+    let cluster = faulty_cluster(1, "127.0.0.1");
+    let node = start(&cluster, 1);
+    let port = cluster.settings.port;
+    init(port);
+    set(port, "a");
+    (cluster, node, port)
 }
 
 /// Asserts that exactly one line of the node's output contains these words, and returns that line.
@@ -74,16 +76,16 @@ fn assert_logged_once(node: &Process, words: &str) -> String {
 
 #[test]
 fn nodes_connect_although_each_lookup_outlasts_the_handshake_timeout() {
-    let cluster = FaultyCluster::new(2, "slow.invalid");
-    let nodes = [1, 2].map(|id| cluster.start(id));
-    init(cluster.port);
+    let cluster = faulty_cluster(2, "slow.invalid");
+    let nodes = [1, 2].map(|id| start(&cluster, id));
+    init(cluster.settings.port);
     nodes[0].wait_until("a leader", |output| output.contains("leader=1") || output.contains("leader=2"));
 }
 
 #[test]
 fn a_hung_lookup_is_logged_and_does_not_delay_a_stop() {
-    let cluster = FaultyCluster::new(2, "hung.invalid");
-    let mut node = cluster.start(1);
+    let cluster = faulty_cluster(2, "hung.invalid");
+    let mut node = start(&cluster, 1);
     node.wait_for("the name lookup has not finished");
 
     node.stop();
@@ -92,16 +94,16 @@ fn a_hung_lookup_is_logged_and_does_not_delay_a_stop() {
 
 #[test]
 fn failing_lookups_are_logged_once_and_so_is_their_end() {
-    let cluster = FaultyCluster::new(2, "node.invalid");
-    cluster.inject("no-names");
-    let nodes = [1, 2].map(|id| cluster.start(id));
+    let cluster = faulty_cluster(2, "node.invalid");
+    fs::write(cluster.directory().join("no-names"), "").unwrap();
+    let nodes = [1, 2].map(|id| start(&cluster, id));
     let node = &nodes[0];
     node.wait_for("cannot connect to peer");
 
     let lookups = node.output().matches("resolving").count();
     node.wait_until("more attempts", |output| output.matches("resolving").count() >= lookups + 2);
 
-    cluster.heal("no-names");
+    fs::remove_file(cluster.directory().join("no-names")).unwrap();
     node.wait_for("connected to peer again");
     let warning = assert_logged_once(node, "cannot connect to peer");
     for part in ["node=1", "peer=n2", "node.invalid", "failed to lookup"] {
@@ -111,29 +113,23 @@ fn failing_lookups_are_logged_once_and_so_is_their_end() {
 
 #[test]
 fn a_hung_disk_is_logged_while_it_hangs() {
-    let cluster = FaultyCluster::new(1, "127.0.0.1");
-    let node = cluster.start(1);
-    init(cluster.port);
-    set(cluster.port, "a");
+    let (cluster, node, port) = single_node();
 
-    cluster.inject("frozen");
-    let mut client = TcpStream::connect(("127.0.0.1", cluster.port)).unwrap();
+    fs::write(cluster.directory().join("frozen"), "").unwrap();
+    let mut client = TcpStream::connect(("127.0.0.1", port)).unwrap();
     client.write_all(b"SET b 1\r\n").unwrap();
     node.wait_for("the disk does not respond");
 
-    cluster.heal("frozen");
+    fs::remove_file(cluster.directory().join("frozen")).unwrap();
     node.wait_for("the disk responds again");
 }
 
 #[test]
 fn an_exceeded_quota_is_not_called_a_failing_disk() {
-    let cluster = FaultyCluster::new(1, "127.0.0.1");
-    let mut node = cluster.start(1);
-    init(cluster.port);
-    set(cluster.port, "a");
+    let (cluster, mut node, port) = single_node();
 
-    let mut client = TcpStream::connect(("127.0.0.1", cluster.port)).unwrap();
-    cluster.inject("over-quota");
+    let mut client = TcpStream::connect(("127.0.0.1", port)).unwrap();
+    fs::write(cluster.directory().join("over-quota"), "").unwrap();
     let _ = client.write_all(b"SET b 1\r\n"); // a write of its own may have stopped the node already
     node.wait_for("the disk quota is used up");
     assert!(!node.wait().success());
@@ -141,15 +137,12 @@ fn an_exceeded_quota_is_not_called_a_failing_disk() {
 
 #[test]
 fn each_port_logs_once_that_file_descriptors_are_exhausted() {
-    let cluster = FaultyCluster::new(1, "127.0.0.1");
-    let node = cluster.start(1);
-    init(cluster.port);
-    set(cluster.port, "a");
+    let (_cluster, node, port) = single_node();
 
     let pid = Pid::from_raw(node.id().try_into().unwrap());
     let zero = Rlimit { current: Some(0), ..getrlimit(Resource::Nofile) };
     let original_limit = prlimit(pid, Resource::Nofile, zero).unwrap();
-    let ports = [cluster.port, cluster.port + PEER_PORT_OFFSET, cluster.port + METRICS_PORT_OFFSET];
+    let ports = [port, port + PEER_PORT_OFFSET, port + METRICS_PORT_OFFSET];
     let _waiting = ports.map(|port| TcpStream::connect(("127.0.0.1", port)).unwrap());
     node.wait_until("the warnings", |output| output.matches("Too many open files").count() >= 3);
 
@@ -157,34 +150,34 @@ fn each_port_logs_once_that_file_descriptors_are_exhausted() {
     node.wait_until("their end", |output| output.matches("accepting connections again").count() == 3);
     assert_eq!(node.output().matches("cannot accept connections node=1").count(), 3);
 
-    set(cluster.port, "b");
+    set(port, "b");
 }
 
 #[test]
 fn a_peer_with_other_initial_members_is_logged_once() {
-    let mut cluster = FaultyCluster::new(3, "127.0.0.1");
-    let _others = [2, 3].map(|id| cluster.start(id));
+    let mut cluster = faulty_cluster(3, "127.0.0.1");
+    let _others = [2, 3].map(|id| start(&cluster, id));
 
-    cluster.size = 2;
-    let node = cluster.start(1);
+    cluster.settings.size = 2;
+    let node = start(&cluster, 1);
     node.wait_for("node 2 lists other initial members");
-    let mut creating = Process::start(quorate(&["init", "--client", &cluster.port.to_string()]));
+    let mut creating = Process::start(quorate(&["init", "--client", &cluster.settings.port.to_string()]));
     creating.wait_for("restart them with the same --peer options");
     assert_logged_once(&node, "lists other initial members");
 
     // The node has recorded the request, so a restart is the whole repair.
     creating.kill();
     drop(node);
-    cluster.size = 3;
-    let _node = cluster.start(1);
-    set(cluster.port, "a");
+    cluster.settings.size = 3;
+    let _node = start(&cluster, 1);
+    set(cluster.settings.port, "a");
 }
 
 #[test]
 fn a_suspended_peer_is_logged_while_it_is_suspended() {
-    let cluster = FaultyCluster::new(2, "127.0.0.1");
-    let [node, peer] = [1, 2].map(|id| cluster.start(id));
-    init(cluster.port);
+    let cluster = faulty_cluster(2, "127.0.0.1");
+    let [node, peer] = [1, 2].map(|id| start(&cluster, id));
+    init(cluster.settings.port);
     wait_for_a_leader_among(&node, &[1, 2]);
 
     peer.signal("STOP");
