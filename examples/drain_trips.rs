@@ -1,8 +1,19 @@
 //! Finishes the trips that `trip` has stored up to version 0.1.13, when it ran a plain executor. `quorate-service` cannot
-//! open that directory. A new program does not need this file.
+//! open that directory. Run this where you ran `trip`, while its three services are up:
+//!
+//! ```sh
+//! cargo run -p quorate-examples --example drain_trips
+//! ```
+//!
+//! Once no trip is open, it renames the directory, so that `trip` starts. If it is interrupted, run it again.
+#![allow(clippy::print_stdout, reason = "it answers on the terminal")]
 #![allow(clippy::wildcard_enum_match_arm, reason = "it needs no other events")]
 
-use std::{collections::BTreeMap, error::Error, path::Path, time::Duration};
+#[path = "trip.rs"]
+#[allow(dead_code, reason = "only its steps are needed")]
+pub(crate) mod trip;
+
+use std::{collections::BTreeMap, error::Error, fs, io, path::Path};
 
 use quorate_host::{
     Application, Commands, Config, Folder, Handle, Host, Limits, Listener, Postcard, Tag, Time,
@@ -16,9 +27,16 @@ use tokio::{
     time::timeout,
 };
 
-use super::{RETRY_AFTER, Services, with_steps};
+use self::trip::{CALL_TIMEOUT, RETRY_AFTER, Services, with_steps};
 
 const DATA: &str = "quorate-data/trips";
+const DRAINED: &str = "quorate-data/trips-drained";
+
+#[tokio::main(flavor = "current_thread")]
+async fn main() -> Result<(), Box<dyn Error>> {
+    tracing_subscriber::fmt().with_max_level(tracing::Level::WARN).with_writer(io::stderr).init();
+    drain(trip::addresses()).await
+}
 
 /// Forwards the events, since their handler has to wait for a service.
 struct Events(UnboundedSender<Event>);
@@ -32,16 +50,18 @@ impl Application for Events {
     }
 }
 
-/// Returns once the old directory has no open trip, or immediately if there is no such directory.
-pub(super) async fn drain(services: Services, call_timeout: Duration) -> Result<(), Box<dyn Error>> {
-    let Some(identity) = Folder::owner(Path::new(DATA))? else { return Ok(()) };
+pub(crate) async fn drain(services: Services) -> Result<(), Box<dyn Error>> {
+    let identity = Folder::owner(Path::new(DATA))?.ok_or_else(|| format!("there are no trips in {DATA}"))?;
     println!("Finishing the trips of {DATA}.");
 
     // The directory's node id is part of its idempotency keys.
     let scripts = [with_steps(Script::postcard("trip")), with_steps(Script::json("trip-2"))];
     let plans = scripts.iter().map(Script::plan).collect();
-    let sagas =
-        saga::Config { call_timeout, retry_after: RETRY_AFTER, ..saga::Config::new(identity.node, plans) };
+    let sagas = saga::Config {
+        call_timeout: CALL_TIMEOUT,
+        retry_after: RETRY_AFTER,
+        ..saga::Config::new(identity.node, plans)
+    };
 
     let (sender, events) = mpsc::unbounded_channel();
     let config = Config { identity, data: DATA.into(), peers: BTreeMap::new(), limits: Limits::default() };
@@ -54,7 +74,8 @@ pub(super) async fn drain(services: Services, call_timeout: Duration) -> Result<
     running.await??; // if the host has failed, that is the reason
     ended?;
 
-    println!("No trip of {DATA} is open, so you can delete that directory.");
+    fs::rename(DATA, DRAINED).map_err(|why| format!("cannot rename {DATA} to {DRAINED}: {why}"))?;
+    println!("No trip of {DATA} is open. That directory is now {DRAINED}, and you can delete it.");
     Ok(())
 }
 

@@ -25,8 +25,6 @@
 #![allow(clippy::print_stdout, clippy::print_stderr, reason = "it answers on the terminal")]
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "a driver has a clock and threads")]
 
-#[path = "../convert_redb.rs"]
-mod convert_redb; // delete this module and its one call from a new copy
 mod node;
 mod replacement;
 mod storage;
@@ -82,7 +80,6 @@ pub(crate) async fn run(arguments: &[&str], tune: fn(&mut Config)) -> Result<(),
     let initial = members.keys().map(|id| (*id, ""));
     let builder = Builder::new(id, initial)?.max_message_bytes(transport::MESSAGE_BYTES_MAX).configure(tune);
 
-    convert_redb::if_old(&Path::new(directory).join("raft.redb"))?;
     let ids: Vec<u64> = members.keys().map(|id| id.0).collect();
     let owner = format!("node {} of {ids:?}, with {groups} groups", id.0);
     let storage = Storage::open(Path::new(directory), &owner)?;

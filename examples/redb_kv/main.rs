@@ -27,8 +27,6 @@
 //! among those the highest index.
 #![allow(clippy::print_stdout, clippy::print_stderr, clippy::disallowed_methods, reason = "a program")]
 
-#[path = "../convert_redb.rs"]
-mod convert_redb; // delete this module and its one call from a new copy
 mod kv;
 
 use std::{
@@ -79,7 +77,6 @@ pub(crate) fn run(arguments: &[&str], tune: impl FnOnce(&mut Config)) -> Result<
     config.version = kv::VERSION;
 
     let database = directory.join("kv.redb");
-    convert_redb::if_old(&database)?;
     if let Some(file) = rescued {
         return rescue(&config, &database, file);
     }

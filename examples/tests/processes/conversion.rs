@@ -1,50 +1,41 @@
-//! `redb_kv` converts a file of redb 2.6. `multi_raft` has the same code.
+//! `redb_kv` rejects a file of redb 2.6, and `convert_redb` converts it.
 
 use std::{
+    collections::BTreeMap,
     fs,
     path::{Path, PathBuf},
-    process::{Command, Stdio},
+    process::Command,
 };
 
 use quorate_sim::{
     depth::is_full,
-    harness::{Process, child, eventually},
-    ports::free_addresses,
+    harness::{Cluster, Process, assert_rejected, child, eventually},
 };
 use redb2::{Database, TableDefinition};
 
-use crate::key_values::FAST;
+use crate::key_values::{self, Settings};
 
 const VALUE_BYTES: usize = 4_000;
 
 /// The file is larger than the cache, and was not closed.
 pub(crate) fn a_large_file_survives_a_kill() {
     let rows = if is_full() { 25_000 } else { 5_000 };
-    let directory = tempfile::tempdir().unwrap();
-    let path = write_old_file(directory.path(), rows);
+    let (cluster, path) = with_old_file(rows);
+    let copy = path.with_extension("new");
     let before = fs::read(&path).unwrap();
 
     // The kill comes too late if this thread stalls.
     eventually("a kill during the conversion", || {
-        let directory = tempfile::tempdir().unwrap();
-        let path = directory.path().join("kv.redb");
-        let copy = path.with_extension("new");
         fs::write(&path, &before).unwrap();
-
-        let mut killed = Process::interactive(node(directory.path()).stderr(Stdio::null()));
-        eventually("the conversion", || {
-            (copy.exists() || directory.path().join("wal").exists()).then_some(())
-        });
+        let mut killed = Process::start(converter(&path));
+        eventually("the conversion", || (copy.exists() || !killed.output().is_empty()).then_some(()));
         killed.kill();
-        if !copy.exists() {
-            return None;
-        }
-        assert_unchanged(&path, &before);
-
-        assert_starts_with_rows(directory.path(), rows);
-        assert!(!copy.exists());
-        Some(())
+        copy.exists().then_some(())
     });
+    assert_unchanged(&path, &before);
+
+    assert_starts_with_rows(&cluster, rows);
+    assert!(!copy.exists());
 }
 
 /// redb 2.6 marks a file as closed before the last commit of a repair. If it is killed then, its list of free pages
@@ -53,49 +44,61 @@ pub(crate) fn a_file_that_only_seems_closed_is_repaired() {
     const FLAGS_OFFSET: usize = 9;
     const RECOVERY_REQUIRED: u8 = 2;
 
-    let directory = tempfile::tempdir().unwrap();
-    let path = write_old_file(directory.path(), 10);
+    let (cluster, path) = with_old_file(10);
     let mut bytes = fs::read(&path).unwrap();
     bytes[FLAGS_OFFSET] &= !RECOVERY_REQUIRED;
     fs::write(&path, bytes).unwrap();
 
-    assert_starts_with_rows(directory.path(), 10);
+    assert_starts_with_rows(&cluster, 10);
 }
 
 /// That commit may also have been about to shrink the file.
 pub(crate) fn a_file_that_is_too_long_is_repaired() {
-    let directory = tempfile::tempdir().unwrap();
-    let path = write_old_file(directory.path(), 10);
+    let (cluster, path) = with_old_file(10);
     drop(Database::open(&path).unwrap());
     let mut bytes = fs::read(&path).unwrap();
     bytes.extend([0; 4_096]);
     fs::write(&path, bytes).unwrap();
 
-    assert_starts_with_rows(directory.path(), 10);
+    assert_starts_with_rows(&cluster, 10);
 }
 
 pub(crate) fn a_corrupt_file_stays_unchanged() {
-    let directory = tempfile::tempdir().unwrap();
-    let path = write_old_file(directory.path(), 1);
+    let (cluster, path) = with_old_file(1);
     let mut bytes = fs::read(&path).unwrap();
     let at = bytes.chunks(100).position(|chunk| chunk == [b'0'; 100]).unwrap();
     bytes[100 * at] ^= 1;
 
     for corrupt in [&bytes[..], &bytes[..bytes.len() / 2]] {
         fs::write(&path, corrupt).unwrap();
-        let error = rejection(directory.path());
-        assert!(error.contains("cannot convert"), "{error}");
+        assert_rejected(&mut cluster.command("import", 1), "--example convert_redb");
+        assert_rejected(&mut converter(&path), "cannot convert");
         assert_unchanged(&path, corrupt);
         assert!(!path.with_extension("new").exists());
     }
 }
 
 pub(crate) fn a_file_in_use_is_rejected() {
-    let directory = tempfile::tempdir().unwrap();
-    let _database = Database::create(directory.path().join("kv.redb")).unwrap();
+    let (cluster, path) = with_old_file(1);
+    let _database = Database::open(&path).unwrap();
 
-    let error = rejection(directory.path());
-    assert!(error.contains("may be using it") || error.contains("AlreadyOpen"), "{error}");
+    assert_rejected(&mut cluster.command("import", 1), "already open");
+    let output = assert_rejected(&mut converter(&path), "cannot convert");
+    let error = String::from_utf8_lossy(&output.stderr);
+    assert!(error.contains("may be using it") || error.contains("already open"), "{error}");
+}
+
+/// The node is killed, so its file is not closed.
+pub(crate) fn only_an_old_file_is_converted() {
+    let cluster = key_values::cluster::<1>();
+    let path = cluster.path(1).join("kv.redb");
+    assert_rejected(&mut child("convert_redb"), "the only argument");
+    assert_rejected(&mut converter(&path), "cannot convert");
+
+    assert_eq!(cluster.spawn("new", 1).ask("put name Ada"), "ok");
+    let before = files(&cluster.path(1));
+    Process::start(converter(&path)).finish();
+    assert!(files(&cluster.path(1)) == before, "the directory has changed");
 }
 
 /// Writes rows as `redb_kv` did, and exits without closing the file.
@@ -113,31 +116,53 @@ pub(crate) fn run_old_writer(arguments: &[&str]) {
     std::process::exit(0);
 }
 
-fn write_old_file(directory: &Path, rows: usize) -> PathBuf {
-    let path = directory.join("kv.redb");
+fn with_old_file(rows: usize) -> (Cluster<Settings>, PathBuf) {
+    let cluster = key_values::cluster::<1>();
+    let path = cluster.path(1).join("kv.redb");
+    fs::create_dir(cluster.path(1)).unwrap();
     Process::interactive(child("old writer").arg(&path).arg(rows.to_string())).finish();
-    path
+    (cluster, path)
 }
 
 fn value_of(row: usize) -> String {
     format!("{row:020}").repeat(VALUE_BYTES / 20)
 }
 
-fn node(directory: &Path) -> Command {
-    let [address] = free_addresses();
-    let mut command = child("key values");
-    command.args([&FAST.to_string(), "import"]).arg(directory).args(["1", &format!("1={address}")]);
+fn converter(path: &Path) -> Command {
+    let mut command = child("convert_redb");
+    command.arg(path);
     command
 }
 
-fn rejection(directory: &Path) -> String {
-    let output = node(directory).output().unwrap();
-    assert!(!output.status.success(), "the node has started");
-    String::from_utf8_lossy(&output.stderr).into_owned()
+/// Node 1 must reject its database with this name and change nothing. Then this runs the command that it has named.
+pub(crate) fn convert_after_a_rejection<S>(cluster: &Cluster<S>, name: &str) {
+    let path = cluster.path(1).join(name).canonicalize().unwrap();
+    let remedy = format!("`cargo run -p quorate-examples --example convert_redb {}`", path.display());
+    let before = files(cluster.directory());
+
+    // The error of a `main` is printed with escapes.
+    assert_rejected(&mut cluster.command("start", 1), &remedy.replace('\\', r"\\"));
+    assert!(files(cluster.directory()) == before, "the directory has changed");
+    Process::start(converter(&path)).finish();
 }
 
-fn assert_starts_with_rows(directory: &Path, rows: usize) {
-    let (node, _) = Process::server(&mut node(directory));
+/// The contents of all files in a directory and below it.
+pub(crate) fn files(directory: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
+    let mut found = BTreeMap::new();
+    for path in fs::read_dir(directory).unwrap().map(|entry| entry.unwrap().path()) {
+        if path.is_dir() {
+            found.extend(files(&path));
+        } else {
+            found.insert(path.clone(), fs::read(path).unwrap());
+        }
+    }
+    found
+}
+
+fn assert_starts_with_rows(cluster: &Cluster<Settings>, rows: usize) {
+    convert_after_a_rejection(cluster, "kv.redb");
+
+    let node = cluster.spawn("import", 1);
     assert!(node.ask("checksum").starts_with(&format!("{rows} rows")));
     for row in (0..rows).step_by(rows / 10) {
         assert_eq!(node.ask(&format!("get {row}")), value_of(row));

@@ -11,17 +11,18 @@
     clippy::unwrap_used,
     reason = "a test with processes and threads, which fails by panicking"
 )]
-#![allow(clippy::duplicate_mod, reason = "two examples share `convert_redb.rs`")]
 
-mod carts;
 #[path = "../../../runtime/service/tests/certificates.rs"]
 mod certificates;
 mod conversion;
+#[path = "../../convert_redb.rs"]
+mod convert_redb;
 mod database;
 #[path = "../../discovery/main.rs"]
 mod discovery;
-#[path = "../../dynamo/main.rs"]
-mod dynamo;
+#[path = "../../drain_trips.rs"]
+#[allow(dead_code, reason = "its main has fixed addresses")]
+mod drain_trips;
 mod fetches;
 mod groups;
 mod key_values;
@@ -47,9 +48,6 @@ mod redb_kv;
 mod sqlite;
 mod stored;
 mod transfers;
-#[path = "../../trip.rs"]
-#[allow(dead_code, reason = "its main has fixed addresses")]
-mod trip;
 mod trips;
 mod warehouse;
 mod wrong_paths;
@@ -65,17 +63,17 @@ use std::{
 
 use quorate_sim::{
     depth::is_full,
-    harness::{run_if_child, run_tests, test},
+    harness::{Test, run_if_child, run_tests, test, tests},
 };
 
-#[allow(clippy::too_many_lines, reason = "it is the list of the tests")]
 fn main() -> ExitCode {
     run_if_child("checkpoint", fetches::checkpoint::check);
     run_if_child("queries", fetches::checkpoint::check_queries);
     run_if_child("slow drain", fetches::checkpoint::check_slow_drain);
     run_if_child("drain", fetches::checkpoint::check_drain);
     run_if_child("discovery", |_| discovery::main());
-    run_if_child("dynamo", |_| dynamo::main());
+    run_if_child("convert_redb", |_| convert_redb::main());
+    run_if_child("drain_trips", trips::run_drain);
     run_if_child("raft_sqlite", |arguments| {
         raft_sqlite::Options::parse(arguments).and_then(raft_sqlite::run)
     });
@@ -89,286 +87,149 @@ fn main() -> ExitCode {
     run_if_child("impatient trips", trips::run_impatient_orchestrator);
     run_if_child("service", trips::run_service);
     run_if_child("warehouse", warehouse::run_node);
-    run_tests!([
-        test("carts::the_pages_show_the_story", carts::the_pages_show_the_story),
-        test("carts::keys_survive_a_kill_of_each_process", carts::keys_survive_a_kill_of_each_process),
-        test(
-            "carts::a_put_replaces_only_what_its_console_has_printed",
-            carts::a_put_replaces_only_what_its_console_has_printed
-        ),
-        test(
-            "carts::bad_lines_get_a_message_and_bad_datagrams_are_dropped",
-            carts::bad_lines_get_a_message_and_bad_datagrams_are_dropped
-        ),
-        test("carts::a_rolling_restart_loses_no_write", carts::a_rolling_restart_loses_no_write),
-        test("carts::a_failed_send_is_logged", carts::a_failed_send_is_logged),
-        test("carts::bad_arguments_get_a_message", carts::bad_arguments_get_a_message),
-        test(
-            "carts::a_second_process_with_the_same_id_exits",
-            carts::a_second_process_with_the_same_id_exits
-        ),
-        test("conversion::a_corrupt_file_stays_unchanged", conversion::a_corrupt_file_stays_unchanged),
-        test("conversion::a_file_in_use_is_rejected", conversion::a_file_in_use_is_rejected),
-        test(
-            "conversion::a_file_that_is_too_long_is_repaired",
-            conversion::a_file_that_is_too_long_is_repaired
-        ),
-        test(
-            "conversion::a_file_that_only_seems_closed_is_repaired",
-            conversion::a_file_that_only_seems_closed_is_repaired
-        ),
-        test("conversion::a_large_file_survives_a_kill", conversion::a_large_file_survives_a_kill),
-        test("fetches::a_follower_returns_and_a_node_joins", fetches::a_follower_returns_and_a_node_joins),
-        test("fetches::a_disk_is_lost", fetches::a_disk_is_lost),
-        test(
-            "fetches::the_follower_is_killed_during_a_fetch",
-            fetches::the_follower_is_killed_during_a_fetch
-        ),
-        test("fetches::the_leader_is_killed_during_a_fetch", fetches::the_leader_is_killed_during_a_fetch),
-        test(
-            "fetches::the_follower_is_killed_after_it_has_replaced_its_database",
-            fetches::the_follower_is_killed_after_it_has_replaced_its_database
-        ),
-        test("fetches::the_leader_changes_during_a_fetch", fetches::the_leader_changes_during_a_fetch),
-        test(
-            "fetches::a_short_or_corrupt_stream_is_discarded",
-            fetches::a_short_or_corrupt_stream_is_discarded
-        ),
-        test(
-            "fetches::a_node_does_not_start_with_the_wrong_files",
-            fetches::a_node_does_not_start_with_the_wrong_files
-        ),
-        test(
-            "fetches::only_new_creates_a_cluster_and_only_once",
-            fetches::only_new_creates_a_cluster_and_only_once
-        ),
-        test("fetches::invalid_arguments_leave_no_directory", fetches::invalid_arguments_leave_no_directory),
-        test(
-            "fetches::a_checkpoint_stays_unchanged_until_the_database_is_replaced",
-            fetches::a_checkpoint_stays_unchanged_until_the_database_is_replaced
-        ),
-        test(
-            "fetches::a_leader_with_the_database_of_an_earlier_cluster_stops",
-            fetches::a_leader_with_the_database_of_an_earlier_cluster_stops
-        ),
-        test(
-            "fetches::the_follower_waits_for_a_program_that_reads_its_database",
-            fetches::the_follower_waits_for_a_program_that_reads_its_database
-        ),
-        test(
-            "fetches::an_sqlite_with_unsafe_checkpoints_is_rejected",
-            fetches::an_sqlite_with_unsafe_checkpoints_is_rejected
-        ),
-        test(
-            "fetches::only_a_query_that_misses_a_write_prevents_a_checkpoint",
-            fetches::only_a_query_that_misses_a_write_prevents_a_checkpoint
-        ),
-        test(
-            "fetches::no_long_log_is_left_to_the_event_loop",
-            fetches::no_long_log_is_left_to_the_event_loop
-        ),
-        test(
-            "fetches::bursts::a_burst_succeeds_on_each_node",
-            fetches::bursts::a_burst_succeeds_on_each_node
-        ),
-        // These need strace.
-        test(
-            "fetches::a_failed_sync_after_an_upload_stops_the_node",
-            fetches::a_failed_sync_after_an_upload_stops_the_node
-        )
-        .ignored(),
-        test(
-            "fetches::writes_do_not_wait_for_the_sync_after_an_upload",
-            fetches::writes_do_not_wait_for_the_sync_after_an_upload
-        )
-        .ignored(),
-        test(
-            "fetches::the_parents_of_new_directories_are_synced",
-            fetches::the_parents_of_new_directories_are_synced
-        )
-        .ignored(),
-        test(
-            "fetches::bursts::the_writes_of_a_burst_share_their_syncs",
-            fetches::bursts::the_writes_of_a_burst_share_their_syncs
-        )
-        .ignored(),
-        test(
-            "fetches::a_copy_of_the_wal_whose_sync_fails_is_removed",
-            fetches::a_copy_of_the_wal_whose_sync_fails_is_removed
-        )
-        .ignored(),
-        test("groups::a_copy_whose_sync_fails_is_removed", groups::a_copy_whose_sync_fails_is_removed)
-            .ignored(),
-        test("fetches::the_page_has_the_recipe", fetches::the_page_has_the_recipe),
-        test("groups::a_database_belongs_to_one_node", groups::a_database_belongs_to_one_node),
+
+    run_tests!([tests(), with_kills(), ignored()].concat())
+}
+
+#[allow(clippy::too_many_lines, reason = "it is the list of the tests")]
+fn tests() -> Vec<Test> {
+    Vec::from(tests![
+        conversion::a_corrupt_file_stays_unchanged,
+        conversion::a_file_in_use_is_rejected,
+        conversion::a_file_that_is_too_long_is_repaired,
+        conversion::a_file_that_only_seems_closed_is_repaired,
+        conversion::a_large_file_survives_a_kill,
+        conversion::only_an_old_file_is_converted,
+        fetches::a_follower_returns_and_a_node_joins,
+        fetches::a_disk_is_lost,
+        fetches::the_follower_is_killed_during_a_fetch,
+        fetches::the_leader_is_killed_during_a_fetch,
+        fetches::the_follower_is_killed_after_it_has_replaced_its_database,
+        fetches::the_leader_changes_during_a_fetch,
+        fetches::a_short_or_corrupt_stream_is_discarded,
+        fetches::a_node_does_not_start_with_the_wrong_files,
+        fetches::only_new_creates_a_cluster_and_only_once,
+        fetches::invalid_arguments_leave_no_directory,
+        fetches::a_checkpoint_stays_unchanged_until_the_database_is_replaced,
+        fetches::a_leader_with_the_database_of_an_earlier_cluster_stops,
+        fetches::the_follower_waits_for_a_program_that_reads_its_database,
+        fetches::an_sqlite_with_unsafe_checkpoints_is_rejected,
+        fetches::only_a_query_that_misses_a_write_prevents_a_checkpoint,
+        fetches::no_long_log_is_left_to_the_event_loop,
+        fetches::bursts::a_burst_succeeds_on_each_node,
+        fetches::the_page_has_the_recipe,
+        groups::a_database_belongs_to_one_node,
         #[cfg(unix)]
-        test("groups::a_linked_database_stays_on_its_volume", groups::a_linked_database_stays_on_its_volume),
+        groups::a_linked_database_stays_on_its_volume,
         #[cfg(unix)]
-        test("groups::a_failed_copy_is_removed", groups::a_failed_copy_is_removed),
-        test(
-            "groups::only_new_creates_the_groups_and_only_once",
-            groups::only_new_creates_the_groups_and_only_once
-        ),
-        test("groups::a_burst_succeeds", groups::a_burst_succeeds),
-        test("groups::a_start_writes_the_database_again", groups::a_start_writes_the_database_again),
-        test("groups::a_corrupt_database_is_rejected", groups::a_corrupt_database_is_rejected),
-        test("groups::a_checkpoint_takes_little_space", groups::a_checkpoint_takes_little_space),
-        test("groups::a_peer_with_the_same_id_is_reported", groups::a_peer_with_the_same_id_is_reported),
-        test("groups::a_silent_connection_is_replaced", groups::a_silent_connection_is_replaced),
-        test("groups::another_cluster_is_rejected", groups::another_cluster_is_rejected),
-        test("groups::bad_input_gets_an_error", groups::bad_input_gets_an_error),
+        groups::a_failed_copy_is_removed,
+        groups::only_new_creates_the_groups_and_only_once,
+        groups::a_burst_succeeds,
+        groups::a_start_writes_the_database_again,
+        groups::a_corrupt_database_is_rejected,
+        groups::a_checkpoint_takes_little_space,
+        groups::a_peer_with_the_same_id_is_reported,
+        groups::a_silent_connection_is_replaced,
+        groups::another_cluster_is_rejected,
+        groups::bad_input_gets_an_error,
+        #[cfg(unix)]
+        key_values::a_failed_node_exits,
+        key_values::a_lost_disk_starts_no_cluster,
+        key_values::a_lost_disk_is_replaced,
+        key_values::a_corrupt_database_is_rejected,
+        key_values::a_burst_succeeds,
+        members::gossip_rejects_a_node_of_an_earlier_bootstrap,
+        members::a_connection_rejects_a_node_of_an_earlier_bootstrap,
+        members::all_nodes_move_and_then_lose_their_seeds,
+        members::a_stored_cluster_keeps_its_keys_voters_and_removals,
+        members::a_stored_cluster_with_wal_ids_continues,
+        members::a_node_that_leaves_stays_while_it_is_a_voter,
+        members::a_leader_leaves_and_is_not_added_again,
+        members::an_operator_removes_a_node_whose_address_is_reused,
+        members::a_wiped_first_node_waits_until_it_is_replaced,
+        members::a_bootstrap_works_after_a_start_without_the_flag,
+        members::a_bootstrap_names_the_remedy_for_a_used_directory,
+        members::a_second_process_with_the_same_id_exits,
+        members::a_node_reconnects_although_it_cannot_write_its_log,
+        members::a_removed_node_says_that_it_waits_for_gossip,
+        members::bad_arguments_get_a_message_and_leave_no_directory,
+        members::members_names_a_dead_and_a_wiped_voter,
+        members::a_lost_majority_is_logged,
+        members::a_restart_is_no_lost_majority,
+        members::the_last_voter_cannot_leave,
+        members::a_failed_send_is_logged,
+        members::bad_lines_get_a_message,
+        members::bad_datagrams_and_connections_are_dropped,
+        #[cfg(unix)]
+        permissions::multi_raft_has_private_files,
+        #[cfg(unix)]
+        permissions::raft_sqlite_has_private_files,
+        #[cfg(unix)]
+        permissions::redb_kv_has_private_files,
+        #[cfg(unix)]
+        permissions::sqlite_has_private_files,
+        stored::multi_raft_continues,
+        stored::multi_raft_continues_from_redb_5,
+        stored::multi_raft_takes_no_checkpoint_at_a_start,
+        stored::multi_raft_takes_no_checkpoint_at_a_start_from_redb_5,
+        stored::redb_kv_continues,
+        stored::redb_kv_continues_from_redb_5,
+        stored::raft_sqlite_continues,
+        stored::sqlite_continues,
+        trips::a_call_that_times_out_closes_its_connection,
+        trips::a_line_that_is_not_utf8_is_skipped,
+        trips::a_service_that_acts_once_per_key_cancels,
+        trips::a_trip_stored_with_postcard_is_paid,
+        trips::a_trip_stored_with_json_is_paid,
+        trips::only_the_first_start_is_new,
+        trips::a_hung_service_raises_an_alert,
+        trips::no_key_repeats_after_a_lost_directory,
+        trips::every_trip_of_a_burst_ends,
+        warehouse::a_lost_disk_waits_until_it_is_replaced,
+        wrong_paths::discovery_loses_no_write,
+        wrong_paths::multi_raft_loses_no_write,
+        wrong_paths::raft_sqlite_loses_no_write,
+    ])
+}
+
+fn with_kills() -> Vec<Test> {
+    vec![
         test("groups::no_acknowledged_write_is_lost", || run(groups::no_acknowledged_write_is_lost)),
-        #[cfg(unix)]
-        test("key_values::a_failed_node_exits", key_values::a_failed_node_exits),
-        test("key_values::a_lost_disk_starts_no_cluster", key_values::a_lost_disk_starts_no_cluster),
-        test("key_values::a_lost_disk_is_replaced", key_values::a_lost_disk_is_replaced),
-        test("key_values::a_corrupt_database_is_rejected", key_values::a_corrupt_database_is_rejected),
-        test("key_values::a_burst_succeeds", key_values::a_burst_succeeds),
         test("key_values::every_write_is_applied_once", || run(key_values::every_write_is_applied_once)),
-        test(
-            "members::gossip_rejects_a_node_of_an_earlier_bootstrap",
-            members::gossip_rejects_a_node_of_an_earlier_bootstrap
-        ),
-        test(
-            "members::a_connection_rejects_a_node_of_an_earlier_bootstrap",
-            members::a_connection_rejects_a_node_of_an_earlier_bootstrap
-        ),
-        test(
-            "members::all_nodes_move_and_then_lose_their_seeds",
-            members::all_nodes_move_and_then_lose_their_seeds
-        ),
-        test(
-            "members::a_stored_cluster_keeps_its_keys_voters_and_removals",
-            members::a_stored_cluster_keeps_its_keys_voters_and_removals
-        ),
-        test(
-            "members::a_stored_cluster_with_wal_ids_continues",
-            members::a_stored_cluster_with_wal_ids_continues
-        ),
-        test(
-            "members::a_node_that_leaves_stays_while_it_is_a_voter",
-            members::a_node_that_leaves_stays_while_it_is_a_voter
-        ),
-        test(
-            "members::a_leader_leaves_and_is_not_added_again",
-            members::a_leader_leaves_and_is_not_added_again
-        ),
-        test(
-            "members::an_operator_removes_a_node_whose_address_is_reused",
-            members::an_operator_removes_a_node_whose_address_is_reused
-        ),
-        test(
-            "members::a_wiped_first_node_waits_until_it_is_replaced",
-            members::a_wiped_first_node_waits_until_it_is_replaced
-        ),
-        test(
-            "members::a_bootstrap_works_after_a_start_without_the_flag",
-            members::a_bootstrap_works_after_a_start_without_the_flag
-        ),
-        test(
-            "members::a_bootstrap_names_the_remedy_for_a_used_directory",
-            members::a_bootstrap_names_the_remedy_for_a_used_directory
-        ),
-        test(
-            "members::a_second_process_with_the_same_id_exits",
-            members::a_second_process_with_the_same_id_exits
-        ),
-        test(
-            "members::a_node_reconnects_although_it_cannot_write_its_log",
-            members::a_node_reconnects_although_it_cannot_write_its_log
-        ),
-        test(
-            "members::a_removed_node_says_that_it_waits_for_gossip",
-            members::a_removed_node_says_that_it_waits_for_gossip
-        ),
-        test("members::churn::no_acknowledged_write_is_lost", || run(
-            members::churn::no_acknowledged_write_is_lost
-        )),
-        test(
-            "members::bad_arguments_get_a_message_and_leave_no_directory",
-            members::bad_arguments_get_a_message_and_leave_no_directory
-        ),
-        test(
-            "members::members_names_a_dead_and_a_wiped_voter",
-            members::members_names_a_dead_and_a_wiped_voter
-        ),
-        test("members::a_lost_majority_is_logged", members::a_lost_majority_is_logged),
-        test("members::a_restart_is_no_lost_majority", members::a_restart_is_no_lost_majority),
-        test("members::the_last_voter_cannot_leave", members::the_last_voter_cannot_leave),
-        test("members::a_failed_send_is_logged", members::a_failed_send_is_logged),
-        test("members::bad_lines_get_a_message", members::bad_lines_get_a_message),
-        test(
-            "members::bad_datagrams_and_connections_are_dropped",
-            members::bad_datagrams_and_connections_are_dropped
-        ),
-        // These need root.
-        #[cfg(unix)]
-        test("owners::a_conversion_keeps_the_owner", owners::a_conversion_keeps_the_owner).ignored(),
-        #[cfg(unix)]
-        test("owners::a_start_of_multi_raft_keeps_the_owner", owners::a_start_of_multi_raft_keeps_the_owner)
-            .ignored(),
-        #[cfg(unix)]
-        test("fetches::a_start_and_a_fetch_keep_the_owner", fetches::a_start_and_a_fetch_keep_the_owner)
-            .ignored(),
-        #[cfg(unix)]
-        test("permissions::multi_raft_has_private_files", permissions::multi_raft_has_private_files),
-        #[cfg(unix)]
-        test("permissions::raft_sqlite_has_private_files", permissions::raft_sqlite_has_private_files),
-        #[cfg(unix)]
-        test("permissions::redb_kv_has_private_files", permissions::redb_kv_has_private_files),
-        #[cfg(unix)]
-        test("permissions::sqlite_has_private_files", permissions::sqlite_has_private_files),
-        test("stored::multi_raft_continues", stored::multi_raft_continues),
-        test("stored::multi_raft_continues_from_redb_5", stored::multi_raft_continues_from_redb_5),
-        test(
-            "stored::multi_raft_takes_no_checkpoint_at_a_start",
-            stored::multi_raft_takes_no_checkpoint_at_a_start
-        ),
-        test(
-            "stored::multi_raft_takes_no_checkpoint_at_a_start_from_redb_5",
-            stored::multi_raft_takes_no_checkpoint_at_a_start_from_redb_5
-        ),
-        test("stored::redb_kv_continues", stored::redb_kv_continues),
-        test("stored::redb_kv_continues_from_redb_5", stored::redb_kv_continues_from_redb_5),
-        test("stored::raft_sqlite_continues", stored::raft_sqlite_continues),
-        test("stored::sqlite_continues", stored::sqlite_continues),
-        // These need PostgreSQL.
-        test("transfers::no_money_is_lost_in_postgresql", || run(transfers::no_money_is_lost)).ignored(),
-        test("transfers::every_transfer_of_a_burst_succeeds", transfers::every_transfer_of_a_burst_succeeds)
-            .ignored(),
-        test("transfers::a_transfer_reads_only_accounts", transfers::a_transfer_reads_only_accounts)
-            .ignored(),
-        test("transfers::a_migration_of_the_accounts_ends", transfers::a_migration_of_the_accounts_ends)
-            .ignored(),
-        test("transfers::a_migration_of_the_commits_ends", transfers::a_migration_of_the_commits_ends)
-            .ignored(),
-        test(
-            "trips::a_call_that_times_out_closes_its_connection",
-            trips::a_call_that_times_out_closes_its_connection
-        ),
-        test("trips::a_line_that_is_not_utf8_is_skipped", trips::a_line_that_is_not_utf8_is_skipped),
-        test(
-            "trips::a_service_that_acts_once_per_key_cancels",
-            trips::a_service_that_acts_once_per_key_cancels
-        ),
-        test("trips::a_trip_stored_with_postcard_is_paid", trips::a_trip_stored_with_postcard_is_paid),
-        test("trips::a_trip_stored_with_json_is_paid", trips::a_trip_stored_with_json_is_paid),
-        test("trips::only_the_first_start_is_new", trips::only_the_first_start_is_new),
-        test("trips::a_hung_service_raises_an_alert", trips::a_hung_service_raises_an_alert),
-        test("trips::no_key_repeats_after_a_lost_directory", trips::no_key_repeats_after_a_lost_directory),
-        test("trips::every_trip_of_a_burst_ends", trips::every_trip_of_a_burst_ends),
+        test("members::churn::no_acknowledged_write_is_lost", || {
+            run(members::churn::no_acknowledged_write_is_lost);
+        }),
         test("trips::every_trip_is_booked_or_undone", || run(trips::every_trip_is_booked_or_undone)),
-        test(
-            "warehouse::a_lost_disk_waits_until_it_is_replaced",
-            warehouse::a_lost_disk_waits_until_it_is_replaced
-        ),
         test("warehouse::survives_kills_and_rejects_bad_requests", || {
             run(warehouse::survives_kills_and_rejects_bad_requests);
         }),
-        test("wrong_paths::discovery_loses_no_write", wrong_paths::discovery_loses_no_write),
-        test("wrong_paths::multi_raft_loses_no_write", wrong_paths::multi_raft_loses_no_write),
-        test("wrong_paths::raft_sqlite_loses_no_write", wrong_paths::raft_sqlite_loses_no_write),
-    ])
+    ]
+}
+
+fn ignored() -> Vec<Test> {
+    let tests = tests![
+        // These need strace.
+        fetches::a_failed_sync_after_an_upload_stops_the_node,
+        fetches::writes_do_not_wait_for_the_sync_after_an_upload,
+        fetches::the_parents_of_new_directories_are_synced,
+        fetches::bursts::the_writes_of_a_burst_share_their_syncs,
+        fetches::a_copy_of_the_wal_whose_sync_fails_is_removed,
+        groups::a_copy_whose_sync_fails_is_removed,
+        // These need root.
+        #[cfg(unix)]
+        owners::a_conversion_keeps_the_owner,
+        #[cfg(unix)]
+        owners::a_start_of_multi_raft_keeps_the_owner,
+        #[cfg(unix)]
+        fetches::a_start_and_a_fetch_keep_the_owner,
+        // These need PostgreSQL.
+        transfers::every_transfer_of_a_burst_succeeds,
+        transfers::a_transfer_reads_only_accounts,
+        transfers::a_migration_of_the_accounts_ends,
+        transfers::a_migration_of_the_commits_ends,
+        transfers::no_money_is_lost_in_postgresql,
+    ];
+    tests.map(Test::ignored).into()
 }
 
 /// Runs a scenario with the number of kills. It fails if the scenario hangs.

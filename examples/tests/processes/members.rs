@@ -2,16 +2,14 @@
 
 pub(crate) mod churn;
 
-use std::collections::BTreeMap;
 use std::io::{self, Write as _};
 use std::net::{TcpListener, TcpStream, UdpSocket};
-use std::{fs, path::Path, path::PathBuf, process::Command, process::Stdio, time::Instant};
+use std::{fs, path::Path, process::Command, process::Stdio, time::Instant};
 
 use quorate_machine::NodeId;
 use quorate_raft::{Body, Envelope, LogId, Message, Term, Waiting};
-use quorate_sim::harness::{Process, TIMEOUT, child, eventually};
+use quorate_sim::harness::{Cluster, Process, TIMEOUT, child, eventually};
 use quorate_sim::ports::free_addresses;
-use tempfile::TempDir;
 
 use crate::discovery::cluster::{ClusterName, PROTOCOL};
 use crate::discovery::status::ELECTION_WAIT;
@@ -22,130 +20,94 @@ const FOREIGN: &str = "belongs to another cluster";
 const NO_LEADER: &str = "waiting for a leader";
 const REMOVED: &str = "is removed from the cluster";
 
-struct Cluster {
-    nodes: BTreeMap<usize, Process>,
-    /// The address of each id.
-    addresses: [String; 5],
+pub(crate) struct Settings {
     /// The ids of the seeds.
     seeds: Vec<usize>,
-    directory: TempDir,
 }
 
-impl Cluster {
-    fn new() -> Self {
-        let addresses = [(); 5].map(|()| free_address());
-        Self {
-            nodes: BTreeMap::new(),
-            addresses,
-            seeds: vec![1, 2, 3],
-            directory: tempfile::tempdir().unwrap(),
-        }
-    }
-
-    /// Its map has the key `name`.
-    fn with_voters(ids: &[usize]) -> Self {
-        let mut cluster = Self::new();
-        cluster.bootstrap(ids[0]);
-        for id in &ids[1..] {
-            cluster.start(*id);
-        }
-        cluster.wait_for_voters(ids);
-        cluster.expect(ids[0], "put name Ada", "ok");
-        cluster
-    }
-
-    fn path(&self, id: usize) -> PathBuf {
-        self.directory.path().join(id.to_string())
-    }
-
-    fn command(&self, id: usize) -> Command {
-        self.command_in(id, &self.path(id))
-    }
-
-    fn command_in(&self, id: usize, path: &Path) -> Command {
-        let mut command = child("discovery");
-        command.args([&id.to_string(), &self.addresses[id]]).arg(path);
-        if !self.seeds.is_empty() {
-            command.arg("--seeds").args(self.seeds.iter().map(|seed| &self.addresses[*seed]));
-        }
+/// The mode `new` bootstraps it.
+pub(crate) fn cluster() -> Cluster<Settings> {
+    Cluster::new([(); 4].map(|()| free_address()), Settings { seeds: vec![1, 2, 3] }, |cluster, mode, id| {
+        let mut command = command_in(cluster, id, &cluster.path(id));
+        command.args((mode == "new").then_some("--bootstrap"));
         command
-    }
+    })
+}
 
-    fn bootstrap(&mut self, id: usize) {
-        let (node, _) = Process::server(self.command(id).arg("--bootstrap"));
-        self.nodes.insert(id, node);
+fn command_in(cluster: &Cluster<Settings>, id: usize, path: &Path) -> Command {
+    let seeds = &cluster.settings.seeds;
+    let mut command = child("discovery");
+    command.args([&id.to_string(), cluster.address(id)]).arg(path);
+    if !seeds.is_empty() {
+        command.arg("--seeds").args(seeds.iter().map(|seed| cluster.address(*seed)));
     }
+    command
+}
 
-    fn start(&mut self, id: usize) {
-        let (node, _) = Process::server(&mut self.command(id));
-        self.nodes.insert(id, node);
-    }
+/// Its map has the key `name`.
+fn with_voters(ids: &[usize]) -> Cluster<Settings> {
+    let mut cluster = cluster();
+    cluster.start("new", ids[0]);
+    cluster.start_each("start", ids[1..].iter().copied());
+    wait_for_voters(&cluster, ids);
+    expect(&cluster[ids[0]], "put name Ada", "ok");
+    cluster
+}
 
-    fn kill(&mut self, id: usize) {
-        self.nodes.remove(&id);
-    }
+/// Retries the command after an error, which an election can cause.
+#[track_caller]
+fn expect(node: &Process, command: &str, expected: &str) {
+    let ask = || Some(node.ask(command)).filter(|response| !response.starts_with("error: "));
+    assert_eq!(eventually(command, ask), expected);
+}
 
-    fn wipe(&mut self, id: usize) {
-        self.kill(id);
-        fs::remove_dir_all(self.path(id)).unwrap();
-    }
+/// Returns the leader.
+#[track_caller]
+fn wait_for_voters(cluster: &Cluster<Settings>, ids: &[usize]) -> usize {
+    let voters: Vec<_> = ids.iter().map(|id| NodeId(*id as u64)).collect();
+    let prefix = format!("voters {voters:?}, leader n");
+    let leader_of = |id: &usize| cluster[*id].ask("members").strip_prefix(&prefix)?.parse().ok();
+    eventually(&prefix, || ids.iter().map(leader_of).collect::<Option<Vec<_>>>())[0]
+}
 
-    /// Retries the command after an error, which an election can cause.
-    #[track_caller]
-    fn expect(&self, id: usize, command: &str, expected: &str) {
-        let ask = || Some(self.nodes[&id].ask(command)).filter(|response| !response.starts_with("error: "));
-        assert_eq!(eventually(command, ask), expected);
-    }
+#[track_caller]
+fn wait_for_members(node: &Process, ending: &str) {
+    eventually(ending, || node.ask("members").ends_with(ending).then_some(()));
+}
 
-    /// Returns the leader.
-    #[track_caller]
-    fn wait_for_voters(&self, ids: &[usize]) -> usize {
-        let voters: Vec<_> = ids.iter().map(|id| NodeId(*id as u64)).collect();
-        let prefix = format!("voters {voters:?}, leader n");
-        let leader_of = |id: &usize| self.nodes[id].ask("members").strip_prefix(&prefix)?.parse().ok();
-        eventually(&prefix, || ids.iter().map(leader_of).collect::<Option<Vec<_>>>())[0]
-    }
+#[track_caller]
+fn wait_for_removal(mut node: Process) {
+    assert!(node.wait().success() && node.output().contains(REMOVED), "{}", node.output());
+}
 
-    #[track_caller]
-    fn wait_for_members(&self, id: usize, ending: &str) {
-        eventually(ending, || self.nodes[&id].ask("members").ends_with(ending).then_some(()));
-    }
-
-    #[track_caller]
-    fn wait_for_removal(&mut self, id: usize) {
-        let mut node = self.nodes.remove(&id).unwrap();
-        assert!(node.wait().success() && node.output().contains(REMOVED), "{}", node.output());
-    }
-
-    /// Opens a connection, and returns it with the node's cluster.
-    fn connect(&self, id: usize) -> (TcpStream, ClusterName) {
-        let mut stream = TcpStream::connect(&self.addresses[id]).unwrap();
-        stream.set_read_timeout(Some(TIMEOUT)).unwrap();
-        let (_, cluster, _): ([u8; 11], ClusterName, NodeId) = read_frame(&mut stream).unwrap();
-        (stream, cluster)
-    }
+/// Opens a connection, and returns it with the node's cluster.
+fn connect(address: &str) -> (TcpStream, ClusterName) {
+    let mut stream = TcpStream::connect(address).unwrap();
+    stream.set_read_timeout(Some(TIMEOUT)).unwrap();
+    let (_, cluster, _): ([u8; 11], ClusterName, NodeId) = read_frame(&mut stream).unwrap();
+    (stream, cluster)
 }
 
 /// A port that is free for both TCP and UDP.
-pub(crate) fn free_address() -> String {
+fn free_address() -> String {
     eventually("a free port", || free_addresses::<1>().into_iter().find(|it| UdpSocket::bind(it).is_ok()))
 }
 
 #[track_caller]
 fn assert_fails(command: &mut Command, message: &str) {
-    let mut process = Process::interactive(command.stderr(Stdio::piped()));
+    let process = Process::interactive(command.stderr(Stdio::piped()));
     assert_eq!(process.lines().next(), None, "{command:?} has started");
-    assert!(!process.wait().success() && process.output().contains(message), "{}", process.output());
+    process.assert_fails(message);
 }
 
 /// Node 2 is down, and has the log of an earlier bootstrap than node 1, which runs.
-fn bootstrap_twice() -> Cluster {
-    let mut cluster = Cluster::with_voters(&[1, 2]);
+fn bootstrap_twice() -> Cluster<Settings> {
+    let mut cluster = with_voters(&[1, 2]);
     cluster.kill(2);
     cluster.wipe(1);
-    cluster.seeds.clear();
-    cluster.bootstrap(1);
-    cluster.expect(1, "put name Grace", "ok");
+    cluster.settings.seeds.clear();
+    cluster.start("new", 1);
+    expect(&cluster[1], "put name Grace", "ok");
     cluster
 }
 
@@ -153,232 +115,227 @@ fn bootstrap_twice() -> Cluster {
 pub(crate) fn gossip_rejects_a_node_of_an_earlier_bootstrap() {
     let mut cluster = bootstrap_twice();
     cluster.kill(1);
-    cluster.addresses[1] = free_address();
-    cluster.start(1);
+    cluster.addresses.insert(1, free_address());
+    cluster.start("start", 1);
 
-    cluster.seeds = vec![1];
-    cluster.start(2);
-    cluster.nodes[&1].wait_for(&format!("{} {FOREIGN}", cluster.addresses[2]));
-    cluster.nodes[&2].wait_for(&format!("{} {FOREIGN}", cluster.addresses[1]));
+    cluster.settings.seeds = vec![1];
+    cluster.start("start", 2);
+    cluster[1].wait_for(&format!("{} {FOREIGN}", cluster.address(2)));
+    cluster[2].wait_for(&format!("{} {FOREIGN}", cluster.address(1)));
 
     // A new node does not guess which cluster is the right one.
-    cluster.seeds = vec![1, 2];
-    let undecided = Process::start(cluster.command(3));
+    cluster.settings.seeds = vec![1, 2];
+    let undecided = Process::start(cluster.command("start", 3));
     undecided.wait_for("the seeds belong to different clusters");
     drop(undecided);
     assert!(!cluster.path(3).exists());
 
-    cluster.seeds = vec![1];
-    cluster.start(3);
-    cluster.wait_for_voters(&[1, 3]);
-    assert_eq!(cluster.nodes[&2].ask("members"), "voters [n1, n2], no leader, unreachable [n1]");
+    cluster.settings.seeds = vec![1];
+    cluster.start("start", 3);
+    wait_for_voters(&cluster, &[1, 3]);
+    assert_eq!(cluster[2].ask("members"), "voters [n1, n2], no leader, unreachable [n1]");
 
     cluster.wipe(2);
-    cluster.start(2);
-    cluster.wait_for_voters(&[1, 2, 3]);
-    cluster.expect(2, "get name", r#""Grace""#);
+    cluster.start("start", 2);
+    wait_for_voters(&cluster, &[1, 2, 3]);
+    expect(&cluster[2], "get name", r#""Grace""#);
 }
 
 /// Node 2 has no seeds, so only Raft reaches node 1.
 pub(crate) fn a_connection_rejects_a_node_of_an_earlier_bootstrap() {
     let mut cluster = bootstrap_twice();
-    cluster.start(2);
-    cluster.nodes[&1].wait_for(&format!("n2 {FOREIGN}"));
-    cluster.nodes[&2].wait_for(&format!("n1 {FOREIGN}"));
-    assert_eq!(cluster.nodes[&2].ask("members"), "voters [n1, n2], no leader, unreachable [n1]");
+    cluster.start("start", 2);
+    cluster[1].wait_for(&format!("n2 {FOREIGN}"));
+    cluster[2].wait_for(&format!("n1 {FOREIGN}"));
+    assert_eq!(cluster[2].ask("members"), "voters [n1, n2], no leader, unreachable [n1]");
 
     // The node does not rely on its peer's check.
-    let (mut stream, own) = cluster.connect(1);
+    let (mut stream, own) = connect(cluster.address(1));
     write_frame(&mut stream, &(PROTOCOL, ClusterName { random: !own.random, ..own }, NodeId(2))).unwrap();
     let vote = Message { envelope: Envelope::ZERO, term: Term(1), body: Body::PreVote { last: LogId::ZERO } };
     eventually("the node closes the connection", || write_frame(&mut stream, &vote).err());
 }
 
 pub(crate) fn all_nodes_move_and_then_lose_their_seeds() {
-    let mut cluster = Cluster::with_voters(&[1, 2, 3]);
-    cluster.nodes.clear();
-    cluster.addresses = [(); 5].map(|()| free_address());
-    for id in 1..=3 {
-        cluster.start(id);
-    }
-    cluster.wait_for_voters(&[1, 2, 3]);
+    let mut cluster = with_voters(&[1, 2, 3]);
+    cluster.kill_all();
+    cluster.addresses = (1..=4).map(|id| (id, free_address())).collect();
+    cluster.start_each("start", 1..=3);
+    wait_for_voters(&cluster, &[1, 2, 3]);
 
     // The leader stores the new addresses before it adds a higher id. After a read, a node has them on disk.
-    cluster.start(4);
-    cluster.wait_for_voters(&[1, 2, 3, 4]);
+    cluster.start("start", 4);
+    wait_for_voters(&cluster, &[1, 2, 3, 4]);
     for id in 1..=4 {
-        cluster.expect(id, "get name", r#""Ada""#);
+        expect(&cluster[id], "get name", r#""Ada""#);
     }
 
-    cluster.nodes.clear();
-    cluster.seeds.clear();
-    for id in 1..=4 {
-        cluster.start(id);
-    }
-    cluster.expect(3, "get name", r#""Ada""#);
+    cluster.kill_all();
+    cluster.settings.seeds.clear();
+    cluster.start_each("start", 1..=4);
+    expect(&cluster[3], "get name", r#""Ada""#);
 }
 
 /// The snapshot has `name` and the removal of node 4. The log after it has the removal of node 1 and `count`.
 pub(crate) fn a_stored_cluster_keeps_its_keys_voters_and_removals() {
-    let mut cluster = Cluster::new();
-    cluster.seeds = vec![2, 3];
+    let mut cluster = cluster();
+    cluster.settings.seeds = vec![2, 3];
     for id in [2, 3] {
         copy_stored(&format!("117ec2b6/discovery/{id}"), &cluster.path(id));
     }
 
     for count in [42, 43] {
-        cluster.nodes.clear();
-        cluster.start(2);
-        cluster.start(3);
-        cluster.wait_for_voters(&[2, 3]);
+        cluster.kill_all();
+        cluster.start_each("start", [2, 3]);
+        wait_for_voters(&cluster, &[2, 3]);
         for id in [2, 3] {
-            cluster.expect(id, "get name", r#""Ada""#);
-            cluster.expect(id, "get filler", &format!("{:?}", "x".repeat(4_000)));
-            cluster.expect(id, "get count", &format!(r#""{count}""#));
+            expect(&cluster[id], "get name", r#""Ada""#);
+            expect(&cluster[id], "get filler", &format!("{:?}", "x".repeat(4_000)));
+            expect(&cluster[id], "get count", &format!(r#""{count}""#));
         }
-        cluster.expect(3, &format!("put count {}", count + 1), "ok");
+        expect(&cluster[3], &format!("put count {}", count + 1), "ok");
     }
 
     for removed in [1, 4] {
-        cluster.start(removed);
-        cluster.wait_for_removal(removed);
+        cluster.start("start", removed);
+        wait_for_removal(cluster.take(removed));
     }
 
     // A WAL with an id joins those without one, and then helps to replace one of them.
-    cluster.start(0);
-    cluster.wait_for_voters(&[0, 2, 3]);
+    cluster.addresses.insert(0, free_address());
+    cluster.start("start", 0);
+    wait_for_voters(&cluster, &[0, 2, 3]);
     cluster.wipe(3);
-    cluster.start(3);
-    cluster.nodes[&3].wait_for(&Waiting::Replacement.to_string());
-    cluster.expect(2, "replace 3", "ok");
-    cluster.wait_for_voters(&[0, 2, 3]);
+    cluster.start("start", 3);
+    cluster[3].wait_for(&Waiting::Replacement.to_string());
+    expect(&cluster[2], "replace 3", "ok");
+    wait_for_voters(&cluster, &[0, 2, 3]);
     cluster.kill(2);
-    cluster.expect(3, "get count", r#""44""#);
+    expect(&cluster[3], "get count", r#""44""#);
 }
 
 pub(crate) fn a_stored_cluster_with_wal_ids_continues() {
-    let mut cluster = Cluster::new();
+    let mut cluster = cluster();
     for id in [1, 2] {
         copy_stored(&format!("8503e21a/discovery/{id}"), &cluster.path(id));
-        cluster.start(id);
+        cluster.start("start", id);
     }
-    cluster.expect(2, "get name", r#""Ada""#);
+    expect(&cluster[2], "get name", r#""Ada""#);
 
-    cluster.start(3);
-    cluster.wait_for_voters(&[1, 2, 3]);
+    cluster.start("start", 3);
+    wait_for_voters(&cluster, &[1, 2, 3]);
 }
 
 pub(crate) fn a_node_that_leaves_stays_while_it_is_a_voter() {
-    let mut cluster = Cluster::with_voters(&[1, 2, 3]);
+    let mut cluster = with_voters(&[1, 2, 3]);
     cluster.kill(3);
-    cluster.expect(2, "leave", "ok");
-    cluster.nodes[&2].wait_for("is still a voter");
-    cluster.expect(1, "put name Grace", "ok");
+    expect(&cluster[2], "leave", "ok");
+    cluster[2].wait_for("is still a voter");
+    expect(&cluster[1], "put name Grace", "ok");
 
     // Now its input ends immediately.
     cluster.kill(2);
-    let mut command = cluster.command(2);
+    let mut command = cluster.command("start", 2);
     command.stdin(Stdio::null());
     cluster.nodes.insert(2, Process::start(command));
-    cluster.nodes[&2].wait_for("is still a voter");
-    cluster.expect(1, "get name", r#""Grace""#);
+    cluster[2].wait_for("is still a voter");
+    expect(&cluster[1], "get name", r#""Grace""#);
 
-    cluster.start(3);
-    cluster.wait_for_removal(2);
-    cluster.wait_for_voters(&[1, 3]);
-    cluster.expect(3, "get name", r#""Grace""#);
+    cluster.start("start", 3);
+    wait_for_removal(cluster.take(2));
+    wait_for_voters(&cluster, &[1, 3]);
+    expect(&cluster[3], "get name", r#""Grace""#);
 }
 
 pub(crate) fn a_leader_leaves_and_is_not_added_again() {
-    let mut cluster = Cluster::with_voters(&[1, 2, 3]);
-    let leader = cluster.wait_for_voters(&[1, 2, 3]);
+    let mut cluster = with_voters(&[1, 2, 3]);
+    let leader = wait_for_voters(&cluster, &[1, 2, 3]);
     let others: Vec<_> = (1..=3).filter(|id| *id != leader).collect();
     eventually("the leave is accepted", || {
-        cluster.nodes[&leader].send("leave");
-        let response = cluster.nodes[&leader].lines().next();
+        cluster[leader].send("leave");
+        let response = cluster[leader].lines().next();
         response.is_none_or(|response| response == "ok" || response.contains("not a member")).then_some(())
     });
-    cluster.wait_for_removal(leader);
-    cluster.wait_for_voters(&others);
+    wait_for_removal(cluster.take(leader));
+    wait_for_voters(&cluster, &others);
 
     cluster.wipe(leader);
-    cluster.start(leader);
-    cluster.wait_for_removal(leader);
-    cluster.wait_for_voters(&others);
-    cluster.expect(others[0], "get name", r#""Ada""#);
+    cluster.start("start", leader);
+    wait_for_removal(cluster.take(leader));
+    wait_for_voters(&cluster, &others);
+    expect(&cluster[others[0]], "get name", r#""Ada""#);
 }
 
 pub(crate) fn an_operator_removes_a_node_whose_address_is_reused() {
-    let mut cluster = Cluster::with_voters(&[1, 2, 3]);
+    let mut cluster = with_voters(&[1, 2, 3]);
     cluster.kill(3);
-    cluster.addresses.swap(3, 4);
-    cluster.start(4);
+    let [third, fourth] = [3, 4].map(|id| cluster.address(id).to_owned());
+    cluster.addresses.extend([(3, fourth), (4, third)]);
+    cluster.start("start", 4);
     eventually("the leader does not send node 3's messages to node 4", || {
         cluster.nodes.values().find(|node| node.output().contains("n4 has that address"))
     });
 
-    assert_eq!(cluster.nodes[&1].ask("remove 9"), "error: n9 is not a member");
+    assert_eq!(cluster[1].ask("remove 9"), "error: n9 is not a member");
     eventually("the removal is accepted", || {
-        Some(cluster.nodes[&1].ask("remove 3")).filter(|it| it == "ok" || it.contains("n3 is not a member"))
+        Some(cluster[1].ask("remove 3")).filter(|it| it == "ok" || it.contains("n3 is not a member"))
     });
-    cluster.wait_for_voters(&[1, 2, 4]);
+    wait_for_voters(&cluster, &[1, 2, 4]);
 
     // The leader has connected to that address for both ids, which is no sign of two processes with its own.
-    cluster.nodes[&4].wait_for("n4 has joined the cluster");
-    let log = cluster.nodes[&4].output();
+    cluster[4].wait_for("n4 has joined the cluster");
+    let log = cluster[4].output();
     assert!(!log.contains("two processes") && !log.contains("same id"), "{log}");
 
-    cluster.start(3);
-    cluster.wait_for_removal(3);
+    cluster.start("start", 3);
+    wait_for_removal(cluster.take(3));
 }
 
 pub(crate) fn a_wiped_first_node_waits_until_it_is_replaced() {
-    let mut cluster = Cluster::with_voters(&[1, 2, 3]);
+    let mut cluster = with_voters(&[1, 2, 3]);
     cluster.kill(3);
     cluster.wipe(1);
-    assert_fails(cluster.command(1).arg("--bootstrap"), "a seed already runs the cluster");
+    assert_fails(&mut cluster.command("new", 1), "a seed already runs the cluster");
 
-    cluster.start(1);
-    cluster.start(3);
-    cluster.nodes[&1].wait_for(&Waiting::Replacement.to_string());
-    cluster.expect(2, "put city London", "ok");
-    assert!(cluster.nodes[&1].ask("members").ends_with("`replace ID` on a member does both"));
+    cluster.start_each("start", [1, 3]);
+    cluster[1].wait_for(&Waiting::Replacement.to_string());
+    expect(&cluster[2], "put city London", "ok");
+    assert!(cluster[1].ask("members").ends_with("`replace ID` on a member does both"));
 
-    assert_eq!(cluster.nodes[&2].ask("replace 9"), "error: rejected: n9 is not a member");
-    cluster.expect(2, "replace 1", "ok");
-    cluster.wait_for_voters(&[1, 2, 3]);
-    cluster.expect(1, "get name", r#""Ada""#);
+    assert_eq!(cluster[2].ask("replace 9"), "error: rejected: n9 is not a member");
+    expect(&cluster[2], "replace 1", "ok");
+    wait_for_voters(&cluster, &[1, 2, 3]);
+    expect(&cluster[1], "get name", r#""Ada""#);
 }
 
 pub(crate) fn members_names_a_dead_and_a_wiped_voter() {
-    let mut cluster = Cluster::with_voters(&[1, 2, 3]);
+    let mut cluster = with_voters(&[1, 2, 3]);
     cluster.wipe(3);
     for id in [1, 2] {
-        cluster.wait_for_members(id, ", unreachable [n3]");
+        wait_for_members(&cluster[id], ", unreachable [n3]");
     }
 
-    cluster.start(3);
+    cluster.start("start", 3);
     for id in [1, 2] {
-        cluster.wait_for_members(id, ", waiting [n3]");
+        wait_for_members(&cluster[id], ", waiting [n3]");
     }
-    assert!(!cluster.nodes[&3].output().contains("has joined"));
+    assert!(!cluster[3].output().contains("has joined"));
 
-    cluster.expect(2, "replace 3", "ok");
-    cluster.nodes[&3].wait_for("n3 has joined the cluster: voters [n1, n2, n3], leader");
-    cluster.wait_for_voters(&[1, 2, 3]);
+    expect(&cluster[2], "replace 3", "ok");
+    cluster[3].wait_for("n3 has joined the cluster: voters [n1, n2, n3], leader");
+    wait_for_voters(&cluster, &[1, 2, 3]);
 }
 
 pub(crate) fn a_lost_majority_is_logged() {
-    let mut cluster = Cluster::with_voters(&[1, 2, 3]);
-    cluster.nodes[&3].wait_for("n3 has joined the cluster");
+    let mut cluster = with_voters(&[1, 2, 3]);
+    cluster[3].wait_for("n3 has joined the cluster");
     cluster.wipe(1);
     cluster.wipe(2);
-    let survivor = &cluster.nodes[&3];
+    let survivor = &cluster[3];
     survivor.wait_for("finds no majority of the voters");
     survivor.wait_for("no leader, unreachable [n1, n2]");
 
-    cluster.start(1);
-    cluster.start(2);
+    cluster.start_each("start", [1, 2]);
     for node in cluster.nodes.values() {
         node.wait_for(&Waiting::LostMajority.to_string());
     }
@@ -386,15 +343,14 @@ pub(crate) fn a_lost_majority_is_logged() {
 
 /// Their only seed is down, so only Raft connects the two nodes.
 pub(crate) fn a_restart_is_no_lost_majority() {
-    let mut cluster = Cluster::with_voters(&[1, 2, 3]);
+    let mut cluster = with_voters(&[1, 2, 3]);
     cluster.kill(1);
-    cluster.expect(2, "put name Ben", "ok"); // both nodes have then stored the membership
-    cluster.nodes.clear();
+    expect(&cluster[2], "put name Ben", "ok"); // both nodes have then stored the membership
+    cluster.kill_all();
 
-    cluster.seeds = vec![1];
+    cluster.settings.seeds = vec![1];
     let started = Instant::now();
-    cluster.start(2);
-    cluster.start(3);
+    cluster.start_each("start", [2, 3]);
 
     for node in cluster.nodes.values() {
         node.wait_for("has joined the cluster");
@@ -411,9 +367,9 @@ pub(crate) fn a_restart_is_no_lost_majority() {
 }
 
 pub(crate) fn the_last_voter_cannot_leave() {
-    let mut cluster = Cluster::with_voters(&[1]);
-    let is_rejected = |cluster: &Cluster, id: usize, command: &str| {
-        let response = cluster.nodes[&id].ask(command);
+    let mut cluster = with_voters(&[1]);
+    let is_rejected = |cluster: &Cluster<Settings>, id: usize, command: &str| {
+        let response = cluster[id].ask(command);
         assert_ne!(response, "ok");
         response.contains("n1 is the last voter").then_some(())
     };
@@ -421,42 +377,42 @@ pub(crate) fn the_last_voter_cannot_leave() {
     eventually("a rejection", || is_rejected(&cluster, 1, "remove 1"));
 
     // Node 2 may still be a voter, but it does not count once its removal is stored.
-    cluster.start(2);
-    cluster.wait_for_voters(&[1, 2]);
+    cluster.start("start", 2);
+    wait_for_voters(&cluster, &[1, 2]);
     eventually("the removal is accepted", || {
-        Some(cluster.nodes[&1].ask("remove 2")).filter(|it| it == "ok" || it.contains("n2 is not a member"))
+        Some(cluster[1].ask("remove 2")).filter(|it| it == "ok" || it.contains("n2 is not a member"))
     });
     eventually("a rejection", || is_rejected(&cluster, 1, "leave"));
-    cluster.wait_for_removal(2);
-    cluster.wait_for_voters(&[1]);
+    wait_for_removal(cluster.take(2));
+    wait_for_voters(&cluster, &[1]);
 }
 
 /// An IPv4 socket cannot send to an IPv6 address.
 pub(crate) fn a_failed_send_is_logged() {
-    let mut cluster = Cluster::with_voters(&[1]);
+    let mut cluster = with_voters(&[1]);
     cluster.kill(1);
-    cluster.addresses[2] = cluster.addresses[2].replace("127.0.0.1", "[::1]");
-    cluster.start(1);
-    cluster.nodes[&1].wait_for(&format!("cannot send a datagram to {}", cluster.addresses[2]));
+    cluster.addresses.insert(2, cluster.address(2).replace("127.0.0.1", "[::1]"));
+    cluster.start("start", 1);
+    cluster[1].wait_for(&format!("cannot send a datagram to {}", cluster.address(2)));
 }
 
 pub(crate) fn a_bootstrap_works_after_a_start_without_the_flag() {
-    let mut cluster = Cluster::new();
-    let waiting = Process::start(cluster.command(1));
+    let mut cluster = cluster();
+    let waiting = Process::start(cluster.command("start", 1));
     waiting.wait_for("start one node with --bootstrap");
     drop(waiting);
 
-    cluster.bootstrap(1);
-    cluster.expect(1, "put name Ada", "ok");
+    cluster.start("new", 1);
+    expect(&cluster[1], "put name Ada", "ok");
 }
 
 pub(crate) fn a_bootstrap_names_the_remedy_for_a_used_directory() {
     let remedy = "start it without --bootstrap";
-    let mut cluster = Cluster::with_voters(&[1]);
-    cluster.seeds.clear();
-    assert_fails(cluster.command(1).arg("--bootstrap"), remedy);
+    let mut cluster = with_voters(&[1]);
+    cluster.settings.seeds.clear();
+    assert_fails(&mut cluster.command("new", 1), remedy);
     cluster.kill(1);
-    assert_fails(cluster.command(1).arg("--bootstrap"), "already belongs to the cluster");
+    assert_fails(&mut cluster.command("new", 1), "already belongs to the cluster");
 
     // This is what an interrupted bootstrap leaves, or a lost WAL.
     let format = fs::read(cluster.path(1).join("FORMAT")).unwrap();
@@ -464,31 +420,31 @@ pub(crate) fn a_bootstrap_names_the_remedy_for_a_used_directory() {
     fs::rename(cluster.path(1), &saved).unwrap();
     fs::create_dir(cluster.path(1)).unwrap();
     fs::write(cluster.path(1).join("FORMAT"), &format).unwrap();
-    assert_fails(cluster.command(1).arg("--bootstrap"), remedy);
-    cluster.start(1);
-    assert!(cluster.nodes[&1].ask("members").starts_with(&Waiting::NewCluster.to_string()));
-    cluster.nodes[&1].wait_for("repeat a bootstrap that was interrupted");
+    assert_fails(&mut cluster.command("new", 1), remedy);
+    cluster.start("start", 1);
+    assert!(cluster[1].ask("members").starts_with(&Waiting::NewCluster.to_string()));
+    cluster[1].wait_for("repeat a bootstrap that was interrupted");
     cluster.kill(1);
-    assert_fails(cluster.command(1).arg("--bootstrap"), remedy);
+    assert_fails(&mut cluster.command("new", 1), remedy);
 
     // A WAL whose cluster name is corrupt or lost gets no other one.
     cluster.wipe(1);
     fs::rename(&saved, cluster.path(1)).unwrap();
     fs::write(cluster.path(1).join("FORMAT"), "").unwrap();
-    assert_fails(cluster.command(1).arg("--bootstrap"), remedy);
+    assert_fails(&mut cluster.command("new", 1), remedy);
     fs::remove_file(cluster.path(1).join("FORMAT")).unwrap();
-    assert_fails(cluster.command(1).arg("--bootstrap"), remedy);
+    assert_fails(&mut cluster.command("new", 1), remedy);
 
     fs::write(cluster.path(1).join("FORMAT"), &format).unwrap();
-    cluster.start(1);
-    cluster.expect(1, "get name", r#""Ada""#);
+    cluster.start("start", 1);
+    expect(&cluster[1], "get name", r#""Ada""#);
 }
 
 pub(crate) fn a_second_process_with_the_same_id_exits() {
-    let mut cluster = Cluster::with_voters(&[1, 2]);
-    let original = cluster.nodes.remove(&2).unwrap();
+    let mut cluster = with_voters(&[1, 2]);
+    let original = cluster.take(2);
     let mut command = child("discovery");
-    command.args(["2", &cluster.addresses[4]]).arg(cluster.path(4)).args(["--seeds", &cluster.addresses[1]]);
+    command.args(["2", cluster.address(4)]).arg(cluster.path(4)).args(["--seeds", cluster.address(1)]);
     let (twin, _) = Process::server(&mut command);
     eventually("one of the two exits", || {
         [&twin, &original].into_iter().find(|node| node.output().contains("has the same id"))
@@ -500,42 +456,41 @@ pub(crate) fn a_node_reconnects_although_it_cannot_write_its_log() {
     let (reader, writer) = io::pipe().unwrap();
     drop(reader);
 
-    let mut cluster = Cluster::new();
-    let node = Process::interactive(cluster.command(1).arg("--bootstrap").stderr(writer));
+    let mut cluster = cluster();
+    let node = Process::interactive(cluster.command("new", 1).stderr(writer));
     node.line();
     cluster.nodes.insert(1, node);
-    cluster.start(2);
-    cluster.wait_for_voters(&[1, 2]);
+    cluster.start("start", 2);
+    wait_for_voters(&cluster, &[1, 2]);
 
     // While the read waits, node 1 fails to reach node 2, and tries to log that.
     cluster.kill(2);
-    assert!(cluster.nodes[&1].ask("get name").starts_with("error: "));
+    assert!(cluster[1].ask("get name").starts_with("error: "));
 
-    cluster.start(2);
-    cluster.expect(2, "put name Ada", "ok");
+    cluster.start("start", 2);
+    expect(&cluster[2], "put name Ada", "ok");
 }
 
 /// Without seeds, only Raft connects the nodes, so the leader's broadcast does not arrive.
 pub(crate) fn a_removed_node_says_that_it_waits_for_gossip() {
-    let mut cluster = Cluster::with_voters(&[1, 2]);
-    cluster.nodes.clear();
-    cluster.seeds.clear();
-    cluster.start(1);
-    cluster.start(2);
+    let mut cluster = with_voters(&[1, 2]);
+    cluster.kill_all();
+    cluster.settings.seeds.clear();
+    cluster.start_each("start", [1, 2]);
     eventually("the leave is accepted", || {
-        Some(cluster.nodes[&2].ask("leave")).filter(|it| it == "ok" || it.contains("not a member"))
+        Some(cluster[2].ask("leave")).filter(|it| it == "ok" || it.contains("not a member"))
     });
-    cluster.nodes[&2].wait_for(NO_LEADER);
+    cluster[2].wait_for(NO_LEADER);
 
     cluster.kill(2);
-    cluster.seeds = vec![1];
-    cluster.start(2);
-    cluster.wait_for_removal(2);
+    cluster.settings.seeds = vec![1];
+    cluster.start("start", 2);
+    wait_for_removal(cluster.take(2));
 }
 
 pub(crate) fn bad_arguments_get_a_message_and_leave_no_directory() {
-    let cluster = Cluster::new();
-    let free = cluster.addresses[1].as_str();
+    let cluster = cluster();
+    let free = cluster.address(1);
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let taken = listener.local_addr().unwrap().to_string();
 
@@ -561,7 +516,7 @@ pub(crate) fn bad_arguments_get_a_message_and_leave_no_directory() {
 }
 
 pub(crate) fn bad_lines_get_a_message() {
-    let cluster = Cluster::with_voters(&[1]);
+    let cluster = with_voters(&[1]);
     let long = format!("put name {}", "x".repeat(100_000));
     for (line, message) in [
         (&b""[..], "the commands are"),
@@ -573,43 +528,43 @@ pub(crate) fn bad_lines_get_a_message() {
         (b"get \xff", "utf-8"),
         (long.as_bytes(), "at most 4096 bytes"),
     ] {
-        cluster.nodes[&1].send(line);
-        let response = cluster.nodes[&1].line();
+        cluster[1].send(line);
+        let response = cluster[1].line();
         assert!(response.starts_with("error: ") && response.contains(message), "{response}");
     }
 
-    cluster.expect(1, "get name", r#""Ada""#);
-    cluster.expect(1, "get other", "not set");
-    cluster.expect(1, "put name \x1b[2J  tea\r", "ok");
-    cluster.expect(1, "get name", r#""\u{1b}[2J  tea""#);
+    expect(&cluster[1], "get name", r#""Ada""#);
+    expect(&cluster[1], "get other", "not set");
+    expect(&cluster[1], "put name \x1b[2J  tea\r", "ok");
+    expect(&cluster[1], "get name", r#""\u{1b}[2J  tea""#);
 }
 
 pub(crate) fn bad_datagrams_and_connections_are_dropped() {
-    let mut cluster = Cluster::with_voters(&[1]);
-    let (_, id) = cluster.connect(1);
+    let mut cluster = with_voters(&[1]);
+    let (_, id) = connect(cluster.address(1));
     let socket = UdpSocket::bind("127.0.0.1:0").unwrap();
     let empty = postcard::to_vec(&(PROTOCOL, id, true)).unwrap();
     for length in 0..=empty.len() {
-        socket.send_to(&empty[..length], &cluster.addresses[1]).unwrap();
+        socket.send_to(&empty[..length], cluster.address(1)).unwrap();
     }
-    socket.send_to(&[0xff; 4_000], &cluster.addresses[1]).unwrap();
+    socket.send_to(&[0xff; 4_000], cluster.address(1)).unwrap();
 
     // The node does not wait for the rest of a frame that is too long.
     for bytes in [&b"GET / HTTP/1.1\r\n\r\n"[..], &[0xff; 4], &[0, 0, 0, 1, 0xff]] {
-        let (mut stream, _) = cluster.connect(1);
+        let (mut stream, _) = connect(cluster.address(1));
         stream.write_all(bytes).unwrap();
         eventually("the node closes the connection", || stream.write_all(&[0]).err());
     }
 
     let mut open = Vec::new();
     eventually("the node limits its connections", || {
-        open.extend((0..20).map(|_| TcpStream::connect(&cluster.addresses[1]).unwrap()));
+        open.extend((0..20).map(|_| TcpStream::connect(cluster.address(1)).unwrap()));
         open.drain(..open.len().saturating_sub(300));
-        cluster.nodes[&1].output().contains("too many are open").then_some(())
+        cluster[1].output().contains("too many are open").then_some(())
     });
     drop(open);
 
-    cluster.start(2);
-    cluster.wait_for_voters(&[1, 2]);
-    cluster.expect(2, "get name", r#""Ada""#);
+    cluster.start("start", 2);
+    wait_for_voters(&cluster, &[1, 2]);
+    expect(&cluster[2], "get name", r#""Ada""#);
 }

@@ -6,43 +6,31 @@ use std::{
     path::Path,
 };
 
-use quorate_sim::{
-    harness::{Process, child},
-    ports::free_addresses,
-};
-
-use crate::{
-    key_values::FAST,
-    stored::{copy_stored, start_multi_raft},
-};
+use crate::{conversion::convert_after_a_rejection, stored};
 
 const USER: u32 = 1_234;
 const GROUP: u32 = 5_678;
 const MODE: u32 = 0o660;
 
 pub(crate) fn a_conversion_keeps_the_owner() {
-    let directory = tempfile::tempdir().unwrap();
-    copy_stored("8d47aaad/redb_kv", directory.path());
-    give_away(directory.path());
+    let cluster = stored::redb_kv("8d47aaad");
+    give_away(&cluster.path(1));
 
-    let [address] = free_addresses();
-    let mut command = child("key values");
-    command.args([&FAST.to_string(), "rescue=backup", ".", "1", &format!("1={address}")]);
-    Process::interactive(command.current_dir(&directory)).finish();
-
-    assert_kept(directory.path(), &["kv.redb"]);
+    convert_after_a_rejection(&cluster, "kv.redb");
+    cluster.spawn("rescue=backup", 1).finish();
+    assert_kept(&cluster.path(1), &["kv.redb"]);
 }
 
 pub(crate) fn a_start_of_multi_raft_keeps_the_owner() {
-    for stored in ["4474631e/multi_raft", "41b22ef1/multi_raft"] {
-        let directory = tempfile::tempdir().unwrap();
-        copy_stored(stored, directory.path());
-        give_away(directory.path());
+    for (release, is_old) in [("4474631e", true), ("41b22ef1", false)] {
+        let cluster = stored::multi_raft(release);
+        give_away(&cluster.path(1));
+        if is_old {
+            convert_after_a_rejection(&cluster, "raft.redb");
+        }
 
-        let [address] = free_addresses();
-        start_multi_raft(directory.path(), &address).finish();
-
-        assert_kept(directory.path(), &["raft.redb"]);
+        cluster.spawn("start", 1).finish();
+        assert_kept(&cluster.path(1), &["raft.redb"]);
     }
 }
 

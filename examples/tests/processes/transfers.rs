@@ -1,8 +1,8 @@
-use std::{cell::RefCell, collections::BTreeSet, path::Path, process::Command, time::Duration};
+use std::time::Duration;
 
 use quorate_machine::{NodeId, Rng};
 use quorate_sim::{
-    harness::{Process, TIMEOUT, child, eventually},
+    harness::{Cluster, Process, TIMEOUT, child, eventually},
     ports::free_addresses,
 };
 use quorate_txn::commit::Config;
@@ -16,29 +16,32 @@ use crate::{
 const ACCOUNTS: i64 = 20;
 const BALANCE: i64 = 100_000;
 
-/// The arguments are whether it is new, its id, its vote timeout in seconds, the addresses of all three nodes, and perhaps a database.
+/// The arguments are `new` or `start`, its id, its vote timeout in seconds, the addresses of all three nodes, and perhaps a database.
 #[tokio::main(flavor = "current_thread")]
 pub(crate) async fn run_node(arguments: &[&str]) {
-    let [is_new, id, seconds, a, b, c, database @ ..] = arguments else { panic!("{arguments:?}") };
+    let [mode, id, seconds, a, b, c, database @ ..] = arguments else { panic!("{arguments:?}") };
     let addresses = [a, b, c].map(|address| address.parse().unwrap());
     let vote_timeout = Duration::from_secs(seconds.parse().unwrap());
     let config = Config { vote_timeout, ..Config::new(NodeId(id.parse().unwrap())) };
-    postgres::run(config, addresses, database.first().copied(), is_new.parse().unwrap()).await.unwrap();
+    postgres::run(config, addresses, database.first().copied(), *mode == "new").await.unwrap();
+}
+
+pub(crate) fn no_money_is_lost_in_postgresql() {
+    crate::run(no_money_is_lost);
 }
 
 /// Moves money from the accounts of one database to those of another, while the coordinator is killed many
 /// times, and each participant a few times. A killed participant is first restarted from the wrong directory.
-pub(crate) fn no_money_is_lost(kills: u32) {
+fn no_money_is_lost(kills: u32) {
     let databases = [bank(), bank()];
-    let folder = tempfile::tempdir().unwrap();
-    let nodes = Nodes::new(folder.path(), &databases);
-    let mut participants = [Some(nodes.start(2)), Some(nodes.start(3))];
+    let mut cluster = cluster(&databases);
+    cluster.start_each("new", [2, 3]);
     let mut rng = Rng::new(1);
     let mut transfers = Transfers::default();
     let mut left_prepared = 0;
 
     for nth in 0..kills {
-        let mut coordinator = nodes.start(1);
+        let mut coordinator = cluster.spawn(mode(nth), 1);
         transfers.insist(&coordinator, 1);
         let typed = transfers.type_some(&coordinator);
         for _ in 0..rng.below(typed) {
@@ -46,12 +49,12 @@ pub(crate) fn no_money_is_lost(kills: u32) {
         }
 
         // Every other time a participant goes down, too.
-        let down = usize::try_from(nth / 2 % 2).unwrap();
+        let down = 2 + usize::try_from(nth / 2 % 2).unwrap();
         coordinator.kill();
         if nth % 2 == 1 {
-            participants[down] = None;
+            cluster.kill(down);
             let wrong = tempfile::tempdir().unwrap();
-            let mut stranger = Process::spawn(&mut nodes.command(wrong.path(), 2 + down, false));
+            let mut stranger = Process::spawn(cluster.command("start", down).current_dir(&wrong));
             assert!(!stranger.wait().success(), "it has started without its WAL");
         }
 
@@ -59,10 +62,12 @@ pub(crate) fn no_money_is_lost(kills: u32) {
             transfers.read(&line);
         }
         left_prepared += databases.iter().map(prepared).sum::<i64>();
-        participants[down].get_or_insert_with(|| nodes.start(2 + down));
+        if nth % 2 == 1 {
+            cluster.start("start", down);
+        }
     }
 
-    let coordinator = nodes.start(1);
+    let coordinator = cluster.spawn(mode(kills), 1);
     // Nothing stays locked.
     transfers.insist(&coordinator, ACCOUNTS);
     while databases.iter().any(|database| prepared(database) > 0) {}
@@ -91,10 +96,10 @@ pub(crate) fn no_money_is_lost(kills: u32) {
 /// though some transactions are rolled back.
 pub(crate) fn every_transfer_of_a_burst_succeeds() {
     let databases = [bank(), bank()];
-    let folder = tempfile::tempdir().unwrap();
-    let nodes = Nodes { vote_timeout: TIMEOUT, ..Nodes::new(folder.path(), &databases) };
-    let _participants = [nodes.start(2), nodes.start(3)];
-    let coordinator = nodes.start(1);
+    let mut cluster = cluster(&databases);
+    cluster.settings.vote_timeout = TIMEOUT;
+    cluster.start_each("new", [2, 3]);
+    let coordinator = cluster.spawn("new", 1);
 
     for nth in 0..1_000 {
         let owner = if nth < 100 { 1 } else { 1 + nth % ACCOUNTS };
@@ -122,9 +127,9 @@ pub(crate) fn a_transfer_reads_only_accounts() {
     let databases = [bank(), bank()];
     let database = &databases[0];
     database.ask("ALTER DATABASE postgres SET default_transaction_isolation = serializable");
-    let folder = tempfile::tempdir().unwrap();
-    let nodes = Nodes { vote_timeout: TIMEOUT, ..Nodes::new(folder.path(), &databases) };
-    let [coordinator, participant, other_participant] = [1, 2, 3].map(|id| nodes.start(id));
+    let mut cluster = cluster(&databases);
+    cluster.settings.vote_timeout = TIMEOUT;
+    let [coordinator, participant, other_participant] = [1, 2, 3].map(|id| cluster.spawn("new", id));
 
     assert!(coordinator.ask("2 2 1").contains("is done"));
     participant.wait_for("is Commit");
@@ -139,17 +144,16 @@ pub(crate) fn a_transfer_reads_only_accounts() {
 /// A migration waits for a prepared transfer, and the next transfer finds the migration ahead of it.
 pub(crate) fn a_migration_of_the_accounts_ends() {
     let databases = [bank(), bank()];
-    let folder = tempfile::tempdir().unwrap();
-    let nodes = Nodes::new(folder.path(), &databases);
-    let participant = nodes.start(2);
-    let coordinator = nodes.start(1);
+    let cluster = cluster(&databases);
+    let participant = cluster.spawn("new", 2);
+    let coordinator = cluster.spawn("new", 1);
     prepare_transfer(&databases[0], &coordinator);
     let migration = Migration::start(&databases[0], "account");
 
     coordinator.send("2 2 1");
     participant.wait_for("lock timeout");
 
-    let _other_participant = nodes.start(3);
+    let _other_participant = cluster.spawn("new", 3);
     migration.finish();
     coordinator.finish();
     let total: i64 =
@@ -162,23 +166,24 @@ pub(crate) fn a_migration_of_the_accounts_ends() {
 pub(crate) fn a_migration_of_the_commits_ends() {
     let databases = [bank(), bank()];
     let database = &databases[0];
-    let folder = tempfile::tempdir().unwrap();
-    let nodes = Nodes::new(folder.path(), &databases);
+    let cluster = cluster(&databases);
 
     // Without the other participant, the transfer stays undecided until its vote times out.
+    let mut attempts = 0;
     eventually("a transfer in doubt", || {
-        let processes = [nodes.start(1), nodes.start(2)];
+        let processes = [1, 2].map(|id| cluster.spawn(mode(attempts), id));
+        attempts += 1;
         prepare_transfer(database, &processes[0]);
         drop(processes);
-        let is_in_doubt = !nodes.start(2).line().starts_with("0 ");
+        let is_in_doubt = !cluster.spawn("start", 2).line().starts_with("0 ");
         is_in_doubt.then_some(())
     });
     database.roll_back_prepared();
     let migration = Migration::start(database, "committed");
 
-    let participant = nodes.start(2);
+    let participant = cluster.spawn("start", 2);
     participant.wait_for("in doubt");
-    let coordinator = nodes.start(1);
+    let coordinator = cluster.spawn("start", 1);
     wait_for_row(database, "pg_stat_activity WHERE query LIKE 'SELECT FROM committed%'");
     coordinator.send("2 2 1");
     participant.wait_for("lock timeout");
@@ -286,34 +291,24 @@ impl Transfers {
     }
 }
 
-/// How to start the three processes.
-struct Nodes<'a> {
-    folder: &'a Path,
-    addresses: [String; 3],
+struct Settings {
     databases: [String; 2],
     vote_timeout: Duration,
-    /// The processes that have run before.
-    started: RefCell<BTreeSet<usize>>,
 }
 
-impl<'a> Nodes<'a> {
-    fn new(folder: &'a Path, databases: &[Database; 2]) -> Self {
-        let addresses = free_addresses::<3>();
-        let vote_timeout = Config::new(NodeId(1)).vote_timeout;
-        let databases = databases.each_ref().map(Database::address);
-        Self { folder, addresses, databases, vote_timeout, started: RefCell::default() }
-    }
-
-    fn start(&self, id: usize) -> Process {
-        let is_new = self.started.borrow_mut().insert(id);
-        Process::server(&mut self.command(self.folder, id, is_new)).0
-    }
-
-    fn command(&self, folder: &Path, id: usize, is_new: bool) -> Command {
-        let database = id.checked_sub(2).map(|place| &self.databases[place]);
+/// Node 1 is the coordinator, and each of the others has a database.
+fn cluster(databases: &[Database; 2]) -> Cluster<Settings> {
+    let vote_timeout = Config::new(NodeId(1)).vote_timeout;
+    let settings = Settings { databases: databases.each_ref().map(Database::address), vote_timeout };
+    Cluster::new(free_addresses::<3>(), settings, |cluster, mode, id| {
+        let database = id.checked_sub(2).map(|place| &cluster.settings.databases[place]);
         let mut command = child("transfers");
-        command.arg(is_new.to_string()).arg(id.to_string()).arg(self.vote_timeout.as_secs().to_string());
-        command.args(&self.addresses).args(database).current_dir(folder);
+        command.args([mode, &id.to_string(), &cluster.settings.vote_timeout.as_secs().to_string()]);
+        command.args(cluster.addresses.values()).args(database);
         command
-    }
+    })
+}
+
+const fn mode(earlier_starts: u32) -> &'static str {
+    if earlier_starts == 0 { "new" } else { "start" }
 }

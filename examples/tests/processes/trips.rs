@@ -1,6 +1,5 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
-    fs,
     io::{self, BufRead, BufReader, Read, Write},
     net::{SocketAddr, TcpStream},
     time::Duration,
@@ -9,10 +8,14 @@ use std::{
 use hyper::{Method, Request, StatusCode};
 use quorate_machine::Rng;
 use quorate_service::sagas::Key;
-use quorate_sim::harness::{Process, TIMEOUT, child};
+use quorate_sim::harness::{Cluster, Process, TIMEOUT, child};
 use tokio::net::TcpListener;
 
-use crate::{stored::copy_stored, trip};
+use crate::{
+    conversion::files,
+    drain_trips::{self, trip},
+    stored::copy_stored,
+};
 
 /// How many trips begin before each kill.
 const TRIPS_PER_KILL: u64 = 8;
@@ -20,16 +23,40 @@ const TRIPS_PER_KILL: u64 = 8;
 /// The arguments are `new` or `start`, and the addresses of the services.
 #[tokio::main(flavor = "current_thread")]
 pub(crate) async fn run_orchestrator(arguments: &[&str]) {
-    let services = [1, 2, 3].map(|nth| arguments[nth].parse().unwrap());
-    if let Err(error) = trip::book_trips(services, trip::CALL_TIMEOUT, arguments[0] == "new").await {
+    if let Err(error) = trip::book_trips(services(arguments), trip::CALL_TIMEOUT, arguments[0] == "new").await
+    {
         println!("{error}");
     }
 }
 
-/// The argument is the address of all three services.
+/// It has the same arguments, and is always new.
 #[tokio::main(flavor = "current_thread")]
 pub(crate) async fn run_impatient_orchestrator(arguments: &[&str]) {
-    trip::book_trips([arguments[0].parse().unwrap(); 3], Duration::from_millis(200), true).await.unwrap();
+    trip::book_trips(services(arguments), Duration::from_millis(200), true).await.unwrap();
+}
+
+#[tokio::main(flavor = "current_thread")]
+pub(crate) async fn run_drain(arguments: &[&str]) {
+    drain_trips::drain(services(arguments)).await.unwrap();
+}
+
+fn services(arguments: &[&str]) -> trip::Services {
+    [1, 2, 3].map(|nth| arguments[nth].parse().unwrap())
+}
+
+/// The only node is the orchestrator. The addresses are those of its services, and the setting is its role.
+fn cluster(role: &'static str, services: [String; 3]) -> Cluster<&'static str> {
+    Cluster::new(services, role, |cluster, mode, _| {
+        let mut command = child(cluster.settings);
+        command.arg(mode).args(cluster.addresses.values());
+        command
+    })
+}
+
+/// The test acts as all three services, with this listener.
+fn with_listener(role: &'static str) -> (Cluster<&'static str>, std::net::TcpListener) {
+    let service = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    (cluster(role, [(); 3].map(|()| service.local_addr().unwrap().to_string())), service)
 }
 
 /// A request of the orchestrator, to a test that acts as its services.
@@ -69,10 +96,8 @@ impl Call {
 }
 
 pub(crate) fn a_call_that_times_out_closes_its_connection() {
-    let folder = tempfile::tempdir().unwrap();
-    let service = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
-    let address = service.local_addr().unwrap().to_string();
-    let (orchestrator, _) = Process::server(child("impatient trips").arg(address).current_dir(&folder));
+    let (cluster, service) = with_listener("impatient trips");
+    let orchestrator = cluster.spawn("new", 1);
     orchestrator.send("ann");
 
     // Two steps run concurrently, so the third call is a retry.
@@ -85,11 +110,8 @@ pub(crate) fn a_call_that_times_out_closes_its_connection() {
 
 /// The test acts as all three services, with one set of idempotency keys. It rejects the payment.
 pub(crate) fn a_service_that_acts_once_per_key_cancels() {
-    let folder = tempfile::tempdir().unwrap();
-    let service = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
-    let address = service.local_addr().unwrap().to_string();
-    let (orchestrator, _) =
-        Process::server(child("trips").arg("new").args([&address; 3]).current_dir(&folder));
+    let (cluster, service) = with_listener("trips");
+    let orchestrator = cluster.spawn("new", 1);
     begin(&orchestrator);
 
     let calls = [("PUT", 0), ("DELETE", 0), ("PUT", 1), ("DELETE", 1), ("PUT", 2)];
@@ -114,13 +136,10 @@ fn begin(orchestrator: &Process) {
 }
 
 pub(crate) fn only_the_first_start_is_new() {
-    let folder = tempfile::tempdir().unwrap();
-    let service = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
-    let address = service.local_addr().unwrap().to_string();
-    let greeting = |mode| {
-        let (orchestrator, line) =
-            Process::server(child("trips").arg(mode).args([&address; 3]).current_dir(&folder));
-        orchestrator.finish();
+    let (mut cluster, _service) = with_listener("trips");
+    let mut greeting = |mode| {
+        let line = cluster.start(mode, 1);
+        cluster.take(1).finish();
         line
     };
 
@@ -132,11 +151,8 @@ pub(crate) fn only_the_first_start_is_new() {
 
 pub(crate) fn no_key_repeats_after_a_lost_directory() {
     let first_saga = || {
-        let folder = tempfile::tempdir().unwrap();
-        let service = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
-        let address = service.local_addr().unwrap().to_string();
-        let (orchestrator, _) =
-            Process::server(child("trips").arg("new").args([&address; 3]).current_dir(&folder));
+        let (cluster, service) = with_listener("trips");
+        let orchestrator = cluster.spawn("new", 1);
         begin(&orchestrator);
         Call::accept(&service).key.parse::<Key>().unwrap().saga
     };
@@ -144,10 +160,8 @@ pub(crate) fn no_key_repeats_after_a_lost_directory() {
 }
 
 pub(crate) fn a_hung_service_raises_an_alert() {
-    let folder = tempfile::tempdir().unwrap();
-    let service = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
-    let address = service.local_addr().unwrap().to_string();
-    let (orchestrator, _) = Process::server(child("impatient trips").arg(address).current_dir(&folder));
+    let (cluster, _service) = with_listener("impatient trips");
+    let orchestrator = cluster.spawn("new", 1);
 
     begin(&orchestrator);
     orchestrator.wait_for("Overdue calls: ");
@@ -155,11 +169,10 @@ pub(crate) fn a_hung_service_raises_an_alert() {
 
 /// A trip may fail only because a service is full, or has lost all attempts of a call.
 pub(crate) fn every_trip_of_a_burst_ends() {
-    let folder = tempfile::tempdir().unwrap();
-    let services =
-        trip::SERVICES.map(|name| Process::server(child("service").arg(name).current_dir(&folder)));
+    let services = trip::SERVICES.map(|name| Process::server(child("service").arg(name)));
     let addresses = services.each_ref().map(|(_, address)| address.as_str());
-    let (orchestrator, _) = Process::server(child("trips").arg("new").args(addresses).current_dir(&folder));
+    let cluster = cluster("trips", addresses.map(String::from));
+    let orchestrator = cluster.spawn("new", 1);
 
     let names: Vec<_> = (0..1_000).map(|nth| format!("traveller-{nth}")).collect();
     orchestrator.send(names.join("\n"));
@@ -181,11 +194,8 @@ pub(crate) fn every_trip_of_a_burst_ends() {
 }
 
 pub(crate) fn a_line_that_is_not_utf8_is_skipped() {
-    let folder = tempfile::tempdir().unwrap();
-    let service = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
-    let address = service.local_addr().unwrap().to_string();
-    let (orchestrator, _) =
-        Process::server(child("trips").arg("new").args([&address; 3]).current_dir(&folder));
+    let (cluster, _service) = with_listener("trips");
+    let orchestrator = cluster.spawn("new", 1);
 
     orchestrator.send(b"M\xfcller");
     assert_eq!(orchestrator.line(), "This line is not UTF-8, and is skipped.");
@@ -211,41 +221,44 @@ pub(crate) fn a_trip_stored_with_json_is_paid() {
 
 /// The stored trip has its flight and its hotel, which the payment must get, with the key of its earlier attempts.
 fn assert_stored_trip_is_paid(stored: &str, saga: &str) {
-    let folder = tempfile::tempdir().unwrap();
-    let data = folder.path().join("quorate-data/trips");
-    fs::create_dir_all(&data).unwrap();
-    copy_stored(stored, &data);
+    let (mut cluster, service) = with_listener("trips");
+    copy_stored(stored, &cluster.directory().join("quorate-data/trips"));
 
-    let service = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
-    let address = service.local_addr().unwrap().to_string();
-    let start = |mode| Process::server(child("trips").arg(mode).args([&address; 3]).current_dir(&folder)).0;
+    let before = files(cluster.directory());
+    for mode in ["new", "start"] {
+        let error = cluster.start(mode, 1);
+        assert!(error.ends_with("`cargo run -p quorate-examples --example drain_trips`"), "{error}");
+        cluster.take(1).finish();
+    }
+    assert!(files(cluster.directory()) == before, "the directory has changed");
 
-    let orchestrator = start("new");
+    cluster.settings = "drain_trips";
+    let drain = cluster.spawn("start", 1);
     let payment = Call::accept(&service);
     assert_eq!(payment.key, format!("{saga}-2"));
     assert_eq!(payment.body, "anna flight-1 hotel-1");
     payment.respond(StatusCode::OK);
-    orchestrator.wait_for(&format!("Trip {saga} is booked."));
-    orchestrator.wait_for("Type a traveler's name.");
-    orchestrator.finish();
+    drain.wait_for(&format!("Trip {saga} is booked."));
+    drain.wait_for("No trip of quorate-data/trips is open");
+    drain.finish();
+    Process::start(cluster.command("start", 1)).assert_fails("there are no trips");
 
-    let orchestrator = start("start");
-    assert!(orchestrator.line().starts_with("No trip of quorate-data/trips is open"));
-    assert_eq!(orchestrator.line(), "Type a traveler's name.");
-    begin(&orchestrator);
+    cluster.settings = "trips";
+    cluster.spawn("new", 1).finish();
+    assert_eq!(cluster.start("start", 1), "Type a traveler's name.");
+    begin(&cluster[1]);
 }
 
 /// Books trips, while the process that does so is killed many times.
 pub(crate) fn every_trip_is_booked_or_undone(kills: u32) {
-    let folder = tempfile::tempdir().unwrap();
-    let services =
-        trip::SERVICES.map(|name| Process::server(child("service").arg(name).current_dir(&folder)));
+    let services = trip::SERVICES.map(|name| Process::server(child("service").arg(name)));
     let addresses = services.each_ref().map(|(_, address)| address.as_str());
     for address in addresses {
         acts_once_and_never_after_an_undo(address.parse().unwrap());
     }
 
-    let start = |mode| Process::server(child("trips").arg(mode).args(addresses).current_dir(&folder)).0;
+    let cluster = cluster("trips", addresses.map(String::from));
+    let start = |mode| cluster.spawn(mode, 1);
     start("new").finish();
 
     let mut rng = Rng::new(1);

@@ -1,14 +1,11 @@
 //! A node that is started with a wrong path acknowledges nothing, and correcting the path is the whole repair.
 
-use std::{process::Command, time::Duration};
+use std::{fs, time::Duration};
 
 use quorate_raft::Waiting;
-use quorate_sim::{
-    harness::{Process, child, eventually},
-    ports::free_addresses,
-};
+use quorate_sim::harness::{Cluster, Process, eventually};
 
-use crate::members::free_address;
+use crate::{fetches, groups, members};
 
 /// A write, a read, and what that returns before and after the write.
 struct Commands {
@@ -19,55 +16,31 @@ struct Commands {
 }
 
 pub(crate) fn discovery_loses_no_write() {
-    let addresses = [(); 3].map(|()| free_address());
     let commands = Commands { write: "put key new", read: "get key", before: "not set", after: r#""new""# };
-    assert_no_write_is_lost(&commands, |id, path, is_new| {
-        let mut command = child("discovery");
-        command.args([&id.to_string(), &addresses[id - 1], path]).args(is_new.then_some("--bootstrap"));
-        command.arg("--seeds").args(&addresses);
-        command
-    });
+    assert_no_write_is_lost(members::cluster(), &commands);
 }
 
 pub(crate) fn raft_sqlite_loses_no_write() {
-    let addresses = free_addresses::<3>();
     let commands =
         Commands { write: "put key new", read: "get key", before: "key is not set", after: "key = new" };
-    assert_no_write_is_lost(&commands, |id, path, is_new| {
-        let address = &addresses[id - 1];
-        let mut command = child("fetches");
-        command.args([address, mode(is_new), path, &id.to_string(), address, &addresses.join(",")]);
-        command
-    });
+    assert_no_write_is_lost(fetches::without_proxies::<3>("fetches"), &commands);
 }
 
 pub(crate) fn multi_raft_loses_no_write() {
-    let addresses = free_addresses::<3>();
     let commands = Commands { write: "add 0 5", read: "get 0", before: "0: 0", after: "0: 5" };
-    assert_no_write_is_lost(&commands, |id, path, is_new| {
-        let mut command = child("groups");
-        command.args([mode(is_new), path, &id.to_string(), "1"]);
-        command.args((1..).zip(&addresses).map(|(id, address)| format!("{id}={address}")));
-        command
-    });
-}
-
-const fn mode(is_new: bool) -> &'static str {
-    if is_new { "new" } else { "start" }
+    assert_no_write_is_lost(groups::cluster::<3>("groups", 1), &commands);
 }
 
 fn is_failure(response: &str) -> bool {
     ["error", "rejected", "unknown"].iter().any(|word| response.contains(word))
 }
 
-fn assert_no_write_is_lost(commands: &Commands, command: impl Fn(usize, &str, bool) -> Command) {
-    let directory = tempfile::tempdir().unwrap();
-    let start = |id, path: &str, is_new| Process::server(command(id, path, is_new).current_dir(&directory)).0;
+fn assert_no_write_is_lost<S>(mut cluster: Cluster<S>, commands: &Commands) {
     let read =
         |node: &Process| eventually("a read", || Some(node.ask(commands.read)).filter(|it| !is_failure(it)));
 
-    let [one, two, three] = [1, 2, 3].map(|id| start(id, &id.to_string(), id == 1));
-    for node in [&one, &two, &three] {
+    cluster.create();
+    for node in cluster.nodes.values() {
         assert_eq!(read(node), commands.before);
 
         // Only `discovery` knows this command. It adds its voters one by one.
@@ -76,21 +49,26 @@ fn assert_no_write_is_lost(commands: &Commands, command: impl Fn(usize, &str, bo
         eventually("three voters", || is_settled(node.ask("members")).then_some(()));
     }
 
-    drop(three);
-    let three = start(3, "wrong", false);
-    three.wait_for(&Waiting::Replacement.to_string());
+    // A wrong path leads to no directory.
+    let right = cluster.directory().join("right");
+    cluster.kill(3);
+    fs::rename(cluster.path(3), &right).unwrap();
+    cluster.start("start", 3);
+    cluster[3].wait_for(&Waiting::Replacement.to_string());
 
     // With the wrong directory in its majority, node 1 would acknowledge this well within the time.
-    drop(two);
-    one.send(commands.write);
-    let response = one.line_within(Duration::from_secs(3));
+    cluster.kill(2);
+    cluster[1].send(commands.write);
+    let response = cluster[1].line_within(Duration::from_secs(3));
     assert!(response.as_deref().is_none_or(is_failure), "{response:?}");
 
-    drop((one, three));
-    let [two, three] = [2, 3].map(|id| start(id, &id.to_string(), false));
-    assert_eq!(read(&two), commands.before);
+    cluster.kill(1);
+    cluster.wipe(3);
+    fs::rename(right, cluster.path(3)).unwrap();
+    cluster.start_each("start", [2, 3]);
+    assert_eq!(read(&cluster[2]), commands.before);
     eventually("a write", || {
-        (read(&three) != commands.before || !is_failure(&three.ask(commands.write))).then_some(())
+        (read(&cluster[3]) != commands.before || !is_failure(&cluster[3].ask(commands.write))).then_some(())
     });
-    assert_eq!(read(&two), commands.after);
+    assert_eq!(read(&cluster[2]), commands.after);
 }

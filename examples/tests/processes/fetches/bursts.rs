@@ -1,27 +1,26 @@
 //! Bursts of writes to `raft_sqlite`, with its default settings and without proxies.
 
-use std::{path::Path, process::Command};
+use std::{convert::identity, process::Command};
 
-use quorate_sim::{
-    harness::{Process, child, eventually},
-    ports::free_addresses,
-};
+use quorate_sim::harness::{Cluster, Process, eventually};
+
+use super::{Settings, traced, without_proxies};
 
 const BURST: usize = 1_000;
 
 pub(crate) fn a_burst_succeeds_on_each_node() {
-    let directory = tempfile::tempdir().unwrap();
-    for node in &start_cluster(directory.path(), || child("raft_sqlite")) {
+    for node in start_cluster(identity).nodes.values() {
         assert_burst_succeeds(node);
     }
 }
 
 pub(crate) fn the_writes_of_a_burst_share_their_syncs() {
-    let directory = tempfile::tempdir().unwrap();
-    let nodes = start_cluster(directory.path(), with_slow_syncs);
-    let count_syncs = || nodes.each_ref().map(|node| node.output().matches("sync(").count());
+    // This delays each sync of the event loop by 5 ms, and logs it.
+    let options = ["-etrace=fsync,fdatasync", "-einject=fsync,fdatasync:delay_exit=5000"];
+    let cluster = start_cluster(|command| traced(&command, &options));
+    let count_syncs = || [1, 2, 3].map(|id| cluster[id].output().matches("sync(").count());
 
-    for node in &nodes {
+    for node in cluster.nodes.values() {
         let before = count_syncs();
         assert_burst_succeeds(node);
 
@@ -32,24 +31,17 @@ pub(crate) fn the_writes_of_a_burst_share_their_syncs() {
     }
 }
 
-/// Delays each sync of the event loop by 5 ms, and logs it.
-fn with_slow_syncs() -> Command {
-    super::traced("raft_sqlite", &["-etrace=fsync,fdatasync", "-einject=fsync,fdatasync:delay_exit=5000"])
-}
+fn start_cluster(wrap: impl Fn(Command) -> Command) -> Cluster<Settings> {
+    let mut cluster = without_proxies::<3>("raft_sqlite");
+    for id in 1..=3 {
+        let (node, _) = Process::server(&mut wrap(cluster.command("new", id)));
+        cluster.nodes.insert(id, node);
+    }
 
-fn start_cluster(directory: &Path, program: fn() -> Command) -> [Process; 3] {
-    let addresses = free_addresses::<3>();
-    let nodes = [1, 2, 3].map(|id: usize| {
-        let name = id.to_string();
-        let mut command = program();
-        command.args(["new", &name, &name, &addresses[id - 1], &addresses.join(",")]).current_dir(directory);
-        Process::server(&mut command).0
-    });
-
-    for node in &nodes {
+    for node in cluster.nodes.values() {
         eventually("a first write", || (node.ask("put first 1") == "first: ok").then_some(()));
     }
-    nodes
+    cluster
 }
 
 fn assert_burst_succeeds(node: &Process) {

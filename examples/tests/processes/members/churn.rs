@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, VecDeque};
 use std::{fs, path::Path, path::PathBuf, process::Stdio, time::Duration};
 
 use quorate_machine::Rng;
-use quorate_sim::harness::{Process, eventually, pick};
+use quorate_sim::harness::{Cluster, Process, eventually, pick};
 
-use super::Cluster;
+use super::{Settings, command_in, expect, wait_for_voters, with_voters};
 
 const IDS: [usize; 3] = [1, 2, 3];
 /// How many writes wait in the input of each node.
@@ -14,7 +14,7 @@ const PENDING_MAX: usize = 3;
 const POLL_TIMEOUT: Duration = Duration::from_millis(15);
 
 struct Churn {
-    cluster: Cluster,
+    cluster: Cluster<Settings>,
     rng: Rng,
     last_key: u64,
     /// The keys of each node's writes that have no response yet.
@@ -30,7 +30,7 @@ struct Churn {
 
 pub(crate) fn no_acknowledged_write_is_lost(rounds: u32) {
     let mut churn = Churn {
-        cluster: Cluster::with_voters(&IDS),
+        cluster: with_voters(&IDS),
         rng: Rng::new(rounds.into()),
         last_key: 0,
         pending: BTreeMap::new(),
@@ -70,7 +70,7 @@ impl Churn {
         println!("node {id} is wiped");
         self.kill(id);
 
-        let aside = self.cluster.directory.path().join(format!("{id}-before-{round}"));
+        let aside = self.cluster.directory().join(format!("{id}-before-{round}"));
         fs::rename(self.cluster.path(id), &aside).unwrap();
         self.replaced.entry(id).or_default().push(aside);
         self.wiped = Some(id);
@@ -88,7 +88,7 @@ impl Churn {
                 println!("node {id} is killed");
                 self.kill(id);
             }
-            1 => self.restart(id, &self.cluster.directory.path().join(format!("{id}-wrong"))),
+            1 => self.restart(id, &self.cluster.directory().join(format!("{id}-wrong"))),
             2 if outdated > 0 => {
                 let index = usize::try_from(self.rng.below(outdated as u64)).unwrap();
                 self.restart(id, &replaced[index]);
@@ -111,7 +111,7 @@ impl Churn {
             let contact = wiped % IDS.len() + 1;
             println!("node {wiped} is replaced");
             self.await_responses(contact);
-            self.cluster.expect(contact, &format!("replace {wiped}"), "ok");
+            expect(&self.cluster[contact], &format!("replace {wiped}"), "ok");
 
             let victim = pick(&mut self.rng, &IDS);
             self.write();
@@ -123,13 +123,13 @@ impl Churn {
         for id in IDS {
             self.await_responses(id);
         }
-        self.cluster.wait_for_voters(&IDS);
+        wait_for_voters(&self.cluster, &IDS);
     }
 
     fn check(&mut self, first: usize) {
         let id = pick(&mut self.rng, &IDS);
         for key in &self.acknowledged[first..] {
-            self.cluster.expect(id, &format!("get {key}"), r#""written""#);
+            expect(&self.cluster[id], &format!("get {key}"), r#""written""#);
         }
     }
 
@@ -148,14 +148,14 @@ impl Churn {
         println!("node {id} starts from {}", path.file_name().unwrap().display());
         self.kill(id);
 
-        let node = Process::interactive(self.cluster.command_in(id, path).stderr(Stdio::piped()));
+        let node = Process::interactive(command_in(&self.cluster, id, path).stderr(Stdio::piped()));
         self.cluster.nodes.insert(id, node);
         self.paths.insert(id, path.to_owned());
     }
 
     /// After quick restarts, gossip can take a dead predecessor for a second process. The node then exits, and is started again.
     fn supervise(&mut self, id: usize) {
-        if self.cluster.nodes[&id].output().contains("has the same id") {
+        if self.cluster[id].output().contains("has the same id") {
             self.restart(id, &self.paths[&id].clone());
         }
     }
@@ -170,8 +170,7 @@ impl Churn {
             let pending = self.pending.entry(id).or_default();
             while pending.len() < PENDING_MAX {
                 self.last_key += 1;
-                let is_sent =
-                    self.cluster.nodes[&id].try_send(format!("put {} written", self.last_key)).is_ok();
+                let is_sent = self.cluster[id].try_send(format!("put {} written", self.last_key)).is_ok();
                 if !is_sent {
                     break;
                 }
@@ -206,7 +205,7 @@ impl Churn {
     }
 
     fn take_responses(&mut self, id: usize, timeout: Duration) {
-        while let Some(line) = self.cluster.nodes[&id].line_within(timeout) {
+        while let Some(line) = self.cluster[id].line_within(timeout) {
             if line.contains("runs in the cluster") {
                 continue;
             }

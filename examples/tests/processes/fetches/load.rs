@@ -1,21 +1,17 @@
 //! Processes of `raft_sqlite` behind proxies, and a client that writes whenever a test waits.
 
-use std::{
-    collections::BTreeMap,
-    fs,
-    path::PathBuf,
-    process::{Command, Stdio},
-    time::Duration,
-};
+use std::{collections::BTreeMap, fs, path::PathBuf, time::Duration};
 
 use quorate_sim::{
-    harness::{Process, child, eventually},
+    harness::{Cluster, eventually},
     ports::free_addresses,
 };
 use rusqlite::{Connection, OpenFlags};
-use tempfile::TempDir;
 
-use super::proxy::{self, Faults};
+use super::{
+    Settings, command,
+    proxy::{self, Faults},
+};
 
 /// A node compacts its log when that has about half of this size.
 const LOG_BYTES_MAX: usize = 256 << 10;
@@ -25,85 +21,42 @@ const LARGE_VALUE_BYTES: usize = 16 << 10;
 type Rows = BTreeMap<String, (u64, String)>;
 
 /// The nodes 1 to 3 are the initial members, and node 4 can join.
-pub(super) struct Cluster {
+pub(super) struct Load {
+    /// Its addresses are those of the proxies.
+    pub(super) cluster: Cluster<Settings>,
     pub(super) faults: Faults,
     /// The node to which the client writes.
     pub(super) contact: usize,
-    nodes: BTreeMap<usize, Process>,
-    listen: [String; 4],
-    proxies: [String; 4],
     writes: u64,
     acknowledged: BTreeMap<String, String>,
-    directory: TempDir,
 }
 
-impl Cluster {
+impl Load {
     /// Starts the initial members.
-    pub(super) fn new() -> Self {
+    pub(super) fn start() -> Self {
         let faults = Faults::default();
-        let listen = free_addresses();
-        let proxies = listen.each_ref().map(|target| proxy::start(target, &faults));
-        let mut cluster = Self {
-            faults,
-            contact: 1,
-            nodes: BTreeMap::new(),
-            listen,
-            proxies,
-            writes: 0,
-            acknowledged: BTreeMap::new(),
-            directory: tempfile::tempdir().unwrap(),
-        };
+        let listen = Vec::from(free_addresses::<4>());
+        let proxies: Vec<_> = listen.iter().map(|target| proxy::start(target, &faults)).collect();
+        let members = proxies[..3].join(",");
+        let settings = Settings { role: "fetches", listen, members, log_bytes_max: Some(LOG_BYTES_MAX) };
+        let mut cluster = Cluster::new(proxies, settings, command);
+        cluster.create();
 
-        cluster.launch("new", 1);
-        cluster.start(2);
-        cluster.start(3);
-        cluster.await_write();
-        cluster
-    }
-
-    pub(super) fn command(&self, mode: &str, id: usize) -> Command {
-        let mut command = child("fetches");
-        command.args([&self.listen[id - 1], mode]).arg(self.path(id)).arg(id.to_string());
-        command.args([self.address(id), &self.proxies[..3].join(","), &LOG_BYTES_MAX.to_string()]);
-        command.stderr(Stdio::piped());
-        command
-    }
-
-    pub(super) fn start(&mut self, id: usize) {
-        self.launch("start", id);
-    }
-
-    fn launch(&mut self, mode: &str, id: usize) {
-        let (process, _) = Process::server(&mut self.command(mode, id));
-        self.nodes.insert(id, process);
-    }
-
-    pub(super) fn kill(&mut self, id: usize) {
-        self.nodes.remove(&id).unwrap().kill();
-    }
-
-    pub(super) fn node(&self, id: usize) -> &Process {
-        &self.nodes[&id]
-    }
-
-    pub(super) fn address(&self, id: usize) -> &str {
-        &self.proxies[id - 1]
-    }
-
-    pub(super) fn path(&self, id: usize) -> PathBuf {
-        self.directory.path().join(id.to_string())
+        let mut load = Self { cluster, faults, contact: 1, writes: 0, acknowledged: BTreeMap::new() };
+        load.await_write();
+        load
     }
 
     /// The latest leader that this node has reported.
     pub(super) fn leader_of(&self, id: usize) -> usize {
-        let output = self.node(id).output();
+        let output = self.cluster[id].output();
         let mut leaders = output.lines().rev().filter_map(|line| line.strip_prefix("the leader is n"));
         leaders.find_map(|leader| leader.parse().ok()).unwrap() // the last line may be incomplete
     }
 
     /// The files of this node's unfinished downloads.
     pub(super) fn downloads(&self, id: usize) -> Vec<PathBuf> {
-        let entries = fs::read_dir(self.path(id)).unwrap().map(Result::unwrap);
+        let entries = fs::read_dir(self.cluster.path(id)).unwrap().map(Result::unwrap);
         let downloads = entries.filter(|entry| entry.file_name().to_string_lossy().starts_with("fetch-"));
         downloads.map(|entry| entry.path()).collect()
     }
@@ -114,7 +67,7 @@ impl Cluster {
         let key = format!("key-{:06}", self.writes);
         let value = format!("{:0>value_bytes$}", self.writes);
 
-        let outcome = self.node(self.contact).ask(&format!("put {key} {value}"));
+        let outcome = self.cluster[self.contact].ask(&format!("put {key} {value}"));
         let is_acknowledged = outcome == format!("{key}: ok");
         if is_acknowledged {
             self.acknowledged.insert(key, value);
@@ -143,7 +96,7 @@ impl Cluster {
 
     #[track_caller]
     pub(super) fn write_until_logged(&mut self, id: usize, words: &str) {
-        self.write_until(words, |cluster| cluster.node(id).output().contains(words));
+        self.write_until(words, |load| load.cluster[id].output().contains(words));
     }
 
     /// Writes until this node serves a linearizable read, which must return the latest earlier write.
@@ -154,9 +107,9 @@ impl Cluster {
         let read = format!("get {key}");
         let expected = format!("{key} = {value}");
 
-        self.node(id).send(&read);
-        self.write_until("the node catches up", |cluster| {
-            let node = cluster.node(id);
+        self.cluster[id].send(&read);
+        self.write_until("the node catches up", |load| {
+            let node = &load.cluster[id];
             let Some(outcome) = node.line_within(Duration::ZERO) else { return false };
             if outcome.contains(": rejected") {
                 node.send(&read);
@@ -170,7 +123,7 @@ impl Cluster {
     /// Checks that the databases of all running nodes become equal, that they have each acknowledged write exactly
     /// once, and that no download remains.
     pub(super) fn finish(mut self) {
-        let ids: Vec<usize> = self.nodes.keys().copied().collect();
+        let ids: Vec<usize> = self.cluster.nodes.keys().copied().collect();
         for id in &ids {
             if *id != self.contact {
                 self.write_until_caught_up(*id);
@@ -189,7 +142,7 @@ impl Cluster {
     }
 
     fn rows(&self, id: usize) -> Rows {
-        let path = self.path(id).join("state.sqlite");
+        let path = self.cluster.path(id).join("state.sqlite");
         let sql = Connection::open_with_flags(path, OpenFlags::SQLITE_OPEN_READ_ONLY).unwrap();
         let integrity: String = sql.query_row("PRAGMA integrity_check", [], |row| row.get(0)).unwrap();
         assert_eq!(integrity, "ok");
