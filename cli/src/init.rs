@@ -62,10 +62,6 @@ pub(crate) async fn request(
 ) -> Result<Connection, Problem> {
     let mut connection = connect(address, credentials, timeout).await?;
     match connection.call(&["QUORATE", "INIT"]).await {
-        // Earlier versions create their cluster by themselves.
-        Ok(Reply::Error(line)) if line.starts_with("ERR usage") => {
-            Err(Problem::new(format!("the node at {address} runs a version without this command")))
-        }
         Ok(Reply::Error(line)) => {
             let problem = Problem::new(line.strip_prefix("ERR ").unwrap_or(&line));
             match info::ask_on(&mut connection).await.ok().and_then(|info| info.waiting) {

@@ -98,11 +98,6 @@ fn a_local_cluster_is_restored_on_all_nodes_or_does_not_start() {
     assert_contains(&stderr(&output_of(cluster(&["--restore", &file]))), "holds a cluster already");
 }
 
-#[test]
-fn the_former_command_names_its_replacement() {
-    assert_contains(&stderr(&output(&["restore", "store.quorate"])), "`quorate serve --restore FILE`");
-}
-
 /// The second and the third node are lost permanently.
 #[test]
 fn the_data_of_one_surviving_node_is_rescued_into_a_new_cluster() {

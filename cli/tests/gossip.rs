@@ -157,7 +157,7 @@ fn a_member_encrypts_only_beyond_loopback() {
     };
 
     assert!(!shows_its_address(Member::beyond_loopback));
-    assert!(shows_its_address(Member::with_flags), "a member of 0.1.13 reads only plaintext");
+    assert!(shows_its_address(Member::with_flags), "a member on loopback sends plaintext");
 }
 
 #[test]
@@ -180,7 +180,6 @@ fn each_step_of_a_secret_rotation_works_with_the_next_beyond_loopback() {
     }
 }
 
-/// A member on loopback sends the same datagrams and responses as one of 0.1.13.
 #[test]
 fn members_explain_that_only_one_of_them_encrypts() {
     let files = Files::new();
@@ -188,12 +187,12 @@ fn members_explain_that_only_one_of_them_encrypts() {
 
     let encrypting = Member::beyond_loopback(1, &[], &flags);
     let plaintext = Member::with_flags(2, &[&encrypting.address], &flags);
-    encrypting.process.wait_for("has the right secret, but does not encrypt: it runs quorate 0.1.13");
+    encrypting.process.wait_for("has the right secret, but does not encrypt because it is on loopback");
     plaintext.process.wait_for("or encrypts because it is beyond loopback");
 
     let plaintext = Member::with_flags(3, &[], &flags);
     let encrypting = Member::beyond_loopback(4, &[&plaintext.address], &flags);
-    encrypting.process.wait_for("or cannot decrypt because it runs quorate 0.1.13");
+    encrypting.process.wait_for("or cannot decrypt because it is on loopback");
     plaintext.process.wait_for("or encrypts because it is beyond loopback");
 }
 

@@ -6,9 +6,9 @@ use crate::{
     command::set,
     common::{
         Client, Files, METRICS_PORT_OFFSET, Nodes, Process, assert_contains, eventually, free_ports,
-        http_get, output, output_of, quorate, serve_single, start_waiting, stderr, stdout, success,
+        http_get, output, quorate, start_waiting, stderr, stdout, success,
     },
-    exit_code::{FAILURE, USAGE},
+    exit_code::FAILURE,
 };
 
 const ADVICE: &str = "if the cluster is new, run `quorate init` once";
@@ -122,17 +122,4 @@ fn the_local_cluster_is_not_created_in_directories_that_were_there() {
     cluster.wait_for(ADVICE);
 
     success("init", &["--client", &port]);
-}
-
-#[test]
-fn the_options_of_the_last_release_fail_with_their_remedy() {
-    let files = Files::new();
-    for (option, remedy) in
-        [("--rejoin", "`quorate member replace-disk`"), ("--no-bootstrap", "`quorate init`")]
-    {
-        let failed = output_of(serve_single(files.path("n1"), free_ports(1), &[option]));
-        assert_eq!(failed.status.code(), Some(USAGE));
-        assert_contains(&stderr(&failed), remedy);
-        assert!(!stderr(&failed).contains("a similar argument"), "{}", stderr(&failed));
-    }
 }

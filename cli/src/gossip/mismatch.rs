@@ -5,12 +5,11 @@ use tokio::sync::watch;
 
 use crate::terminal;
 
-const PLAINTEXT: &str = "the other member has the right secret, but does not encrypt: it runs quorate 0.1.13 or \
-     earlier, or is on loopback. Stop all members, and start them with this version, all on loopback or all beyond it";
+const PLAINTEXT: &str = "the other member has the right secret, but does not encrypt because it is on loopback. Start \
+     all members on loopback, or all beyond it";
 
-const BEYOND_LOOPBACK: &str = "the other member has another secret, or cannot decrypt because it runs quorate 0.1.13 \
-     or earlier, or is on loopback. Stop all members, and start them with this version and the same --secret-file, all \
-     on loopback or all beyond it";
+const BEYOND_LOOPBACK: &str = "the other member has another secret, or cannot decrypt because it is on loopback. Give \
+     all members the same --secret-file, and start them all on loopback or all beyond it";
 
 const ON_LOOPBACK: &str = "the other member has another secret, or encrypts because it is beyond loopback. Give all \
      members the same --secret-file, and start them all on loopback or all beyond it";
@@ -24,7 +23,7 @@ pub(super) async fn explain(mut view: watch::Receiver<View>, encrypts: bool) {
         return; // the member has stopped
     };
 
-    // A member of 0.1.13 responds to an encrypted datagram as it does to a wrong secret.
+    // A member without a key responds to an encrypted datagram as it does to a wrong secret.
     let hint = if counts.not_encrypted > 0 {
         PLAINTEXT
     } else if encrypts {

@@ -132,10 +132,6 @@ impl Node {
 
         match self.connection.call(&command).await {
             Ok(Reply::Error(line)) if is_transient(&line) => Err(ChangeError::Transient(line)),
-            Ok(Reply::Error(line)) if line.starts_with("ERR usage") => {
-                let problem = unknown_command(&self.address).hint("finish the rolling upgrade first");
-                Err(ChangeError::Rejected(problem))
-            }
             Ok(Reply::Error(line)) => {
                 let problem = Problem::new(line.strip_prefix("ERR ").unwrap_or(&line));
                 let needs_leader = line.contains("ask it directly");
@@ -155,7 +151,6 @@ impl Node {
     pub(super) async fn send_admin_command(&mut self, words: &[&str]) -> Result<Result<(), String>, Problem> {
         let address = &self.address;
         match self.connection.call(&[&["QUORATE"], words].concat()).await {
-            Ok(Reply::Error(line)) if line.starts_with("ERR usage") => Err(unknown_command(address)),
             Ok(Reply::Error(line)) => Ok(Err(line.strip_prefix("ERR ").unwrap_or(&line).to_owned())),
             Ok(_) => Ok(Ok(())),
             Err(reason) => Err(Problem::new(format!("{address}: {reason}"))
@@ -176,10 +171,6 @@ impl Node {
     pub(super) async fn fetch_info(&mut self) -> Result<NodeInfo, Problem> {
         info::ask_on(&mut self.connection).await.map_err(Problem::new)
     }
-}
-
-fn unknown_command(address: &str) -> Problem {
-    Problem::new(format!("the node at {address} runs a version without this command"))
 }
 
 fn not_found(id: u64) -> Problem {

@@ -37,10 +37,3 @@ fn a_replacement_that_finds_no_next_leader_says_that_it_must_be_repeated() {
     assert_contains(&stderr(&failed), "no node responds");
     assert_contains(&stderr(&failed), REPEAT);
 }
-
-#[test]
-fn a_leader_of_the_last_release_is_to_be_upgraded_first() {
-    let rejected = replace_disk("-ERR usage: QUORATE MEMBERS\r\n", &[]);
-    assert_contains(&stderr(&rejected), "finish the rolling upgrade");
-    assert!(!stderr(&rejected).contains(REPEAT), "{}", stderr(&rejected));
-}
