@@ -470,7 +470,7 @@ fn a_peer_of_an_unsupported_version_is_logged_once_with_the_remedy() {
     cluster.start_member(1, &[1, 2]);
     connect_without_a_notice(&cluster);
     connect_without_a_notice(&cluster);
-    cluster.wait_for_log(1, "upgrade all nodes to 0.1.13 first");
+    cluster.wait_for_log(1, "upgrade all nodes to 0.2.0 first");
 
     // Once the peer is upgraded, it is accepted.
     cluster.start_member(2, &[1, 2]);
@@ -478,7 +478,7 @@ fn a_peer_of_an_unsupported_version_is_logged_once_with_the_remedy() {
     wait_for_a_leader_among(&cluster.running[&1], &[1, 2]);
 
     let log = cluster.running[&1].output();
-    assert_eq!(log.matches("upgrade all nodes to 0.1.13 first").count(), 1, "{log}");
+    assert_eq!(log.matches("upgrade all nodes to 0.2.0 first").count(), 1, "{log}");
 }
 
 #[test]

@@ -92,7 +92,7 @@ impl Config {
     /// A member without a key neither listens on, advertises nor sends to an address beyond loopback.
     ///
     /// To switch a running group to encryption, restart the members one by one in three rounds, and finish
-    /// each round before the next. The first round still sends plaintext, so beyond loopback it needs version 0.1.13:
+    /// each round before the next. The first round still sends plaintext, so this works only on loopback:
     ///
     /// ```
     /// # let config = || quorate_group::Config::new(1, "127.0.0.1:9301", "secret");

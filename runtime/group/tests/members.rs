@@ -229,7 +229,7 @@ async fn each_step_of_the_rotations_works_with_the_next_beyond_loopback() {
     const NEW_KEY: [u8; 32] = [2; 32];
     const NEW_SECRET: &str = "another long secret";
     let steps: [fn(u64) -> Config; 9] = [
-        // This member sends plaintext, as one of 0.1.13 does anywhere.
+        // This member sends plaintext, so it must be on loopback.
         |id| config(id, LONG_SECRET).accept_key(OLD_KEY),
         |id| beyond_loopback(id, LONG_SECRET).encrypt(OLD_KEY).accept_plaintext(),
         |id| beyond_loopback(id, LONG_SECRET).encrypt(OLD_KEY),

@@ -28,7 +28,7 @@ use self::leftover::History;
 pub use self::wal::Wal;
 pub(crate) use self::{files::Files, marks::Marks, trust::Trust};
 use crate::{
-    FolderError,
+    FolderError, NodeVersion,
     cluster::Cluster,
     peer_folders::{FolderIds, PeerFolders, Verdict},
     stored::Stamps,
@@ -113,9 +113,8 @@ impl Admission {
         starts.saturating_add(self.lock().stamps.own.unwrap_or(0))
     }
 
-    /// The notice for a peer, without a clock, a protocol and a version. `members` are the other nodes that this
-    /// one knows.
-    pub(crate) fn notice_to(&self, peer: NodeId, members: Members) -> Notice {
+    /// The notice for a peer, without a clock and a protocol. `members` are the other nodes that this one knows.
+    pub(crate) fn notice_to(&self, peer: NodeId, members: Members, version: NodeVersion) -> Notice {
         let stamps = self.lock().stamps.clone();
         Notice {
             folder: self.folders.own(),
@@ -125,12 +124,12 @@ impl Admission {
             shared: self.shared_folders(),
             rejected: self.folders.rejected(),
             protocol: Vec::new(),
-            version: 0,
-            status: Status { is_undecided: false, stamps, directories: self.folders.of_all(members.keys()) },
+            version,
+            status: Status { stamps, directories: self.folders.of_all(members.keys()) },
             members,
             sources: SourceList::new(),
             wal: self.wal(),
-            marks: Some(self.marks.report_to(peer)),
+            marks: self.marks.report_to(peer),
         }
     }
 
@@ -142,23 +141,21 @@ impl Admission {
     /// Returns the trust in a peer after its notice. This blocks if the notice has something to store.
     pub(crate) fn on_notice(&self, peer: NodeId, notice: &Notice) -> io::Result<Trust> {
         let trust = self.compare_clusters(peer, notice)?;
-        let (Trust::Accepted { .. }, Some(report)) = (trust, &notice.marks) else { return Ok(trust) };
-        if let Some(distrust) = self.marks.compare(peer, notice.folder, report) {
+        if !matches!(trust, Trust::Accepted { .. }) {
+            return Ok(trust);
+        }
+        if let Some(distrust) = self.marks.compare(peer, notice.folder, &notice.marks) {
             return Ok(distrust);
         }
 
         // Starts with a wrong path must neither displace the marks of the right one, nor vouch for this node.
         if notice.wal != Wal::Waiting {
-            self.marks.record(peer, notice.folder, report);
+            self.marks.record(peer, notice.folder, &notice.marks);
         }
         Ok(trust)
     }
 
     fn compare_clusters(&self, peer: NodeId, notice: &Notice) -> io::Result<Trust> {
-        if notice.status.is_undecided {
-            return Ok(Trust::Deferred);
-        }
-
         match (self.wal().cluster(), notice.wal.cluster()) {
             (Some(own), Some(other)) if own != other => {
                 self.cluster.reject(peer);

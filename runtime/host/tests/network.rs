@@ -6,7 +6,7 @@ use crate::common::{
     CLUSTER, Cluster, NOTICE_PREFIX, Node, acceptance, frame_with, loopback, soon, wait_until,
 };
 use bytes::{Bytes, BytesMut};
-use quorate_host::{AddressError, Config, Identity, Listener, OpenError, Pages, serve_pages};
+use quorate_host::{AddressError, Config, Identity, Listener, NodeVersion, OpenError, Pages, serve_pages};
 use quorate_machine::{NodeId, Tag};
 use quorate_wire::frame;
 use tokio::{
@@ -123,7 +123,7 @@ async fn a_bad_frame_ends_its_connection_and_is_counted() {
     node.stop().await;
 }
 
-/// Early releases begin with a message, or with a notice that has only a directory id, no known one, and a clock.
+/// Releases before 0.2.0 begin with a message, or with a notice that lacks fields.
 #[tokio::test]
 pub(crate) async fn a_connection_that_begins_without_a_complete_notice_is_closed() {
     let acknowledgement = frame_with(&7_u64.to_le_bytes());
@@ -144,6 +144,37 @@ pub(crate) async fn a_connection_that_begins_without_a_complete_notice_is_closed
         wait_until_closed(stream).await;
         node.stop().await;
     }
+}
+
+#[tokio::test]
+async fn a_peer_of_the_last_release_is_accepted_and_told_apart_from_a_later_one() {
+    let mut cluster = Cluster::new(3);
+    let first = cluster.start(1);
+    let introduction = capture_introduction(&cluster).await;
+    let third = cluster.start(3);
+
+    // A new node of 0.2.0 has a directory id, and zeros in all other fields that a host reads.
+    let notice = frame_with(&[&NOTICE_PREFIX[..], b"host", &[7; 8], &[0; 107]].concat());
+    let mut stream = connect(cluster.addresses[&NodeId(1)], &introduction).await;
+    let send_notices = async {
+        let mut ticks = tokio::time::interval(Duration::from_millis(50));
+        while stream.write_all(&notice).await.is_ok() {
+            ticks.tick().await;
+        }
+    };
+    let all_versions = async {
+        wait_until("both peers", || first.handle.has_met(NodeId(2)) && first.handle.has_met(NodeId(3))).await;
+        first.handle.versions().await
+    };
+    let versions = tokio::select! {
+        () = send_notices => panic!("the connection was closed"),
+        versions = all_versions => versions,
+    };
+
+    let expected = [3, 2, 3].map(|release| NodeVersion { release, application: 0 });
+    assert_eq!(versions.into_values().collect::<Vec<_>>(), expected);
+    first.stop().await;
+    third.stop().await;
 }
 
 #[tokio::test]

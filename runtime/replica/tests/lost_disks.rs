@@ -5,10 +5,7 @@ use std::time::Duration;
 use quorate_machine::{NodeId, Tag};
 use quorate_quorum::Voters;
 use quorate_raft::{Image, Index, Refusal, Role};
-use quorate_replica::{
-    Change, Command, Config, Event, Failure, NotReady, Waiting,
-    checks::{Warnings, check_upgraded},
-};
+use quorate_replica::{Change, Command, Config, Event, Failure, NotReady, Waiting, checks::Warnings};
 
 use crate::lab::{NodeEvent, ReadNumber, TextLab, Texts};
 
@@ -267,25 +264,6 @@ fn a_mistyped_id_adds_no_node_at_the_address_of_a_member() {
     let rejection = failure(&mut lab, leader, Command::ReplaceVoterWal(node, address));
     assert_eq!(rejection, Some(Failure::Refused(Refusal::NotAMember { node })));
     assert_is_repaired(&lab, lost);
-}
-
-#[test]
-fn no_wal_is_named_while_a_member_that_stays_runs_an_earlier_release() {
-    let (lab, leader, _) = running();
-    let check = |add: &[u64], remove: &[u64], earlier_peer: u64| {
-        let add = add.iter().map(|id| (NodeId(*id), "address".into())).collect();
-        let change = Change { add, remove: remove.iter().copied().map(NodeId).collect() };
-        check_upgraded(&change, lab.node(leader).unwrap().raft().members(), &[NodeId(earlier_peer)])
-    };
-
-    let rejected = Err(Failure::NotUpgraded { node: 3 });
-    assert_eq!(check(&[4], &[], 3), rejected, "an addition");
-    assert_eq!(check(&[2], &[2], 3), rejected, "the replacement of a WAL");
-
-    assert_eq!(check(&[2], &[], 3), Ok(()), "a new address");
-    assert_eq!(check(&[], &[2], 3), Ok(()), "a removal");
-    assert_eq!(check(&[4], &[3], 3), Ok(()), "the replacement of that member");
-    assert_eq!(check(&[4], &[], 5), Ok(()), "a peer that is no member");
 }
 
 #[test]

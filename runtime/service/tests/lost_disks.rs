@@ -191,7 +191,7 @@ fn a_rolling_restart_with_a_wrong_path_stops_at_the_first_node() {
     assert_a_wrong_path_is_corrected(&site, ALL.map(|id| start(&site, id, &ALL)));
 }
 
-/// Its write-ahead logs have no ids, like those of 0.1.13.
+/// Its write-ahead logs have no ids.
 #[test]
 fn a_wrong_path_is_corrected_in_a_restored_cluster() {
     logged();

@@ -81,7 +81,7 @@ pub(crate) enum Answer {
 
 impl Answer {
     /// Reports that the call needs a key whose lock may be held for long. This is encoded as an outcome at an
-    /// impossible position, because nodes of 0.1.13 send and expect that form.
+    /// impossible position, because nodes of 0.2.0 send and expect that form.
     pub(crate) const STALE_LOCK: Self = Self::Outcome(KEYS_MAX, Err(Error::Unavailable));
 }
 

@@ -148,9 +148,9 @@ fn released_disk() -> Image {
     disk
 }
 
-/// Raft records its identity before any membership that 0.1.13 cannot read.
+/// Raft records its identity before any membership that names a WAL.
 #[test]
-pub(crate) fn a_cluster_of_the_last_release_splits_and_moves_without_wal_ids() {
+pub(crate) fn a_cluster_with_the_id_zero_splits_and_moves_without_wal_ids() {
     let mut cluster = Cluster::unstarted(4, |settings| settings.layout = Layout::Ranges);
     let has_new_message = Rc::new(Cell::new(false));
     let found = Rc::clone(&has_new_message);
@@ -175,7 +175,7 @@ pub(crate) fn a_cluster_of_the_last_release_splits_and_moves_without_wal_ids() {
         assert!(!format!("{:?}", disk(&cluster, id)).contains("identity: Some"), "node {id}");
     }
 
-    // Once all nodes are upgraded, one with a WAL id can join, and be an initial member of a shard.
+    // A node with a WAL id can join, and be an initial member of a shard.
     cluster.add(1, 5);
     cluster.call(1, Command::remove(NodeId(3))).unwrap();
     cluster.settle(1);

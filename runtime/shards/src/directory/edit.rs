@@ -69,7 +69,7 @@ impl StateMachine for Directory {
         self.0.version
     }
 
-    /// In a cluster that stores names, an empty value precedes the table. A node of 0.1.13 cannot read that.
+    /// In a cluster that stores names, an empty value precedes the table.
     fn snapshot(&mut self, to: &mut SnapshotWriter) {
         if self.0.has_names {
             to.write(&());

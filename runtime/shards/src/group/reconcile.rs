@@ -110,7 +110,7 @@ impl Group {
     fn reconcile_plan(&self, table: &Table) -> Option<Action> {
         let config = &self.view.config;
         let with_address = |node: &NodeId| (*node, config.nodes.get(node).cloned().unwrap_or_default());
-        // A cluster without an id was begun by 0.1.13, whose nodes read only positions.
+        // A cluster with the id zero stores its values by position.
         let is_old = self.raft.identity().cluster == ClusterId::ZERO;
         let encoding = if is_old { Encoding::Positions } else { config.encoding };
 

@@ -8,12 +8,12 @@ use bytes::Bytes;
 use quorate_host::Address;
 use quorate_machine::NodeId;
 use quorate_raft::{Members, Role};
-use quorate_replica::{Change, Member, MemberRole, checks};
+use quorate_replica::{Change, Member, MemberRole};
 use tokio::sync::oneshot;
 
 use super::{STOPPED, Shared, admin};
 use crate::{
-    core::{Command, Core, Failure},
+    core::{Command, Core},
     number,
     reply::Reply,
 };
@@ -96,26 +96,12 @@ fn check_address(shared: &Shared, address: &Address) -> Result<(), Reply> {
     shared.known.network.check(address).map_err(|error| Reply::Error(format!("ERR {error}").into()))
 }
 
-/// Returns the error line if a member could not follow the change before its upgrade.
-async fn check_upgraded(shared: &Shared, change: Change) -> Result<(), Reply> {
-    let peers = shared.handle.peers_of_earlier_release();
-    let check =
-        shared.handle.inspect(move |core, _| checks::check_upgraded(&change, core.raft().members(), &peers));
-    let outcome = check.await.map_err(|_| Reply::error(STOPPED))?;
-    outcome.map_err(|failure| Reply::Error(Failure::Members(failure).to_string().into()))
-}
-
 async fn replace_disk(shared: &Shared, id: NodeId, address: &Address) -> Reply {
     if let Err(rejection) = check_address(shared, address) {
         return rejection;
     }
 
-    let address = Bytes::from(address.to_string());
-    let steps = Change { add: vec![(id, address.clone())], remove: vec![id] };
-    if let Err(rejection) = check_upgraded(shared, steps).await {
-        return rejection;
-    }
-    admin::answer(shared, Command::ReplaceDisk(id, address)).await
+    admin::answer(shared, Command::ReplaceDisk(id, address.to_string().into())).await
 }
 
 /// Replies as soon as the change has begun. Getting the log to a new member can take long.
@@ -150,9 +136,6 @@ async fn change(shared: &Shared, add: Option<(NodeId, Address)>, remove: Option<
 
     let add = add.map(|(id, address)| (id, address.to_string().into()));
     let change = Change { add: add.into_iter().collect(), remove: remove.into_iter().collect() };
-    if let Err(rejection) = check_upgraded(shared, change.clone()).await {
-        return rejection;
-    }
 
     let (outcome, outcome_receiver) = oneshot::channel();
     let entered =

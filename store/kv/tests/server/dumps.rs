@@ -1,6 +1,6 @@
 //! Restarts, dumps and restores.
 
-use std::{fs, path::Path, time::Duration};
+use std::{fs, path::Path};
 
 use quorate_kv::{
     Network, Node,
@@ -10,11 +10,11 @@ use quorate_kv::{
     rescue::{RescueError, rescue},
     restore::{RestoreError, restore},
 };
+use quorate_machine::NodeId;
 use quorate_tls::Client;
-use tokio::{io::AsyncWriteExt as _, time::timeout};
+use tokio::io::AsyncWriteExt as _;
 
 use super::{access::certificate, config, connect, expect, start, start_new};
-use crate::session::configs;
 
 #[tokio::test]
 async fn a_dump_names_the_cause_of_a_failed_connection() {
@@ -169,41 +169,19 @@ pub(crate) async fn an_interrupted_restore_serves_nothing_and_can_be_repeated() 
     node.stop().await.unwrap();
 }
 
-/// Watches a missing key in a transaction. Returns whether its log entry is one that 0.1.13 cannot read.
-async fn uses_the_entry_for_missing_keys(node: &Node) -> bool {
+/// Nodes of 0.2.0 in a restored cluster do the same only once each member has reported the version 1.
+#[tokio::test]
+async fn a_watched_missing_key_is_checked_in_the_log_and_the_version_says_so() {
     // The kind of the entry is followed by the number of watched keys, and the first one with its length.
     const START: &[u8] = b"\x02\x01\x07missing";
 
-    expect(&mut connect(node).await, b"WATCH missing\r\nMULTI\r\nEXEC\r\n", b"+OK\r\n+OK\r\n*0\r\n").await;
+    let (node, _folder) = start(|_| {}).await;
+    expect(&mut connect(&node).await, b"WATCH missing\r\nMULTI\r\nEXEC\r\n", b"+OK\r\n+OK\r\n*0\r\n").await;
 
-    let is_of_new_kind = |core: &Core| {
+    let has_missing_key = |core: &Core| {
         let last = core.raft().entries().filter_map(|(_, entry)| entry.payload.data()).last().unwrap();
         last.windows(START.len()).any(|bytes| bytes == START)
     };
-    node.handle().inspect(move |core, _| is_of_new_kind(core)).await.unwrap()
-}
-
-/// Its nodes look like those of a cluster that 0.1.13 has begun, so any that is down may still run that version.
-#[tokio::test]
-pub(crate) async fn a_restored_cluster_uses_the_entry_for_missing_keys_once_all_members_run() {
-    let folder = tempfile::tempdir().unwrap();
-    let file = folder.path().join("dump");
-    dump_of_one_key(&file).await;
-    let dump = Dump::read(&file).unwrap();
-    let configs = configs(folder.path());
-    for config in &configs {
-        restore(&dump, config).unwrap();
-    }
-
-    let first = Node::start(configs[0].clone()).await.unwrap();
-    let second = Node::start(configs[1].clone()).await.unwrap();
-    first.role().wait_for(|view| view.leader.is_some()).await.unwrap();
-    assert!(!uses_the_entry_for_missing_keys(&first).await);
-
-    let third = Node::start(configs[2].clone()).await.unwrap();
-    for node in [&first, &second, &third] {
-        node.role().wait_for(|view| view.leader.is_some()).await.unwrap();
-        let upgrade = async { while !uses_the_entry_for_missing_keys(node).await {} };
-        timeout(Duration::from_secs(20), upgrade).await.expect("the node keeps using the old entry");
-    }
+    assert!(node.handle().inspect(move |core, _| has_missing_key(core)).await.unwrap());
+    assert_eq!(node.handle().versions().await[&NodeId(1)].application, 1);
 }
