@@ -5,7 +5,6 @@ use std::{
     any::type_name,
     convert::Infallible,
     fmt,
-    hash::{BuildHasher as _, RandomState},
     io::{self, Read, Write},
     path::Path,
     sync::{Arc, Mutex, PoisonError},
@@ -198,7 +197,7 @@ impl<S: PersistentStateMachine> BackupStream<S> {
     pub fn write_to(self, mut to: impl Write) -> Result<(), BackupError> {
         let (cluster, has_entries) =
             self.with_export(|export| Ok((export.cluster.clone(), export.has_entries)))?;
-        let id = RandomState::new().hash_one(0);
+        let id = Seed::random().number();
         let head: Head = (cluster, self.applied_index(), id);
         let magic = if has_entries { MAGIC_WITH_ENTRIES } else { MAGIC };
 

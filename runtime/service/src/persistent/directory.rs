@@ -5,7 +5,6 @@
 use std::{
     collections::BTreeSet,
     fs,
-    hash::{BuildHasher as _, RandomState},
     io::{self, Read},
     path::Path,
     sync::Arc,
@@ -155,7 +154,7 @@ impl<'a> FirstStart<'a> {
 
         let wal = match found {
             Some(link) => link.wal,
-            None => RandomState::new().hash_one(0),
+            None => Seed::random().number(),
         };
         Ok(Self { config, found, wal, has_marker: log.snapshot.is_some() })
     }
@@ -167,7 +166,7 @@ impl<'a> FirstStart<'a> {
     /// Checks the database, and keeps the number of an earlier attempt only if this database has it.
     /// Otherwise that attempt may have given it to another database, and both would match this directory.
     fn claim(self, check: impl Fn(&Owner) -> Result<(), DatabaseError>) -> Result<Self, DatabaseError> {
-        let renewed = Self { wal: RandomState::new().hash_one(0), ..self };
+        let renewed = Self { wal: Seed::random().number(), ..self };
         match check(&renewed.owner()) {
             Ok(()) => Ok(renewed),
             Err(DatabaseError::OtherLog) => {

@@ -4,12 +4,12 @@
 use std::{
     collections::VecDeque,
     fs::File,
-    hash::{BuildHasher as _, RandomState},
     io::{self, Read as _, Seek as _, SeekFrom, Write as _},
     sync::Arc,
 };
 
 use quorate_journal::Directory;
+use quorate_machine::Seed;
 use quorate_replica::{Unreadable, persistent::Spool};
 
 use super::space::Space;
@@ -37,7 +37,7 @@ impl FileSpool {
 
     /// The name is random, because Windows may reserve it until the file is closed.
     fn create_anonymous(&self) -> io::Result<File> {
-        let name = format!("spool-{:016x}-TEMPORARY", RandomState::new().hash_one(()));
+        let name = format!("spool-{:016x}-TEMPORARY", Seed::random().number());
         let file = self.directory.create(&name)?;
         self.directory.remove(&name)?;
         Ok(file)

@@ -11,7 +11,7 @@ use quorate_host::{Durable as _, Folder, Identity, Postcard, Seed, Tag, Ticket, 
 use quorate_journal::{Journal, restore};
 use quorate_service::private_file::PrivateFile;
 
-use super::{Config, Shards, StartError, decode_single_reply, random};
+use super::{Config, Shards, StartError, decode_single_reply};
 use crate::{
     Backup, BackupError, Error, Part,
     backup::take::{Fetch, cancellable_backup},
@@ -120,7 +120,8 @@ impl<S: Part> Shards<S> {
         // No caller has tag 0, so the result is dropped. A node that has stopped cannot end its backup.
         let on_cancel = |command| _ = self.handle.answer(Tag(0), command);
         let execute = |commands| self.call_all(commands);
-        let result = cancellable_backup(&self.cluster, random(), &status, execute, on_cancel, to).await;
+        let id = Seed::random().number();
+        let result = cancellable_backup(&self.cluster, id, &status, execute, on_cancel, to).await;
 
         match &result {
             Ok(()) => tracing::info!(node = self.id, "backup written"),

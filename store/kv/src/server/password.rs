@@ -4,12 +4,13 @@
 
 use std::{
     fmt, fs,
-    hash::{BuildHasher as _, Hasher as _, RandomState},
+    hash::Hasher as _,
     io,
     path::{Path, PathBuf},
     sync::{Arc, Mutex, MutexGuard, PoisonError},
 };
 
+use quorate_machine::Seed;
 use quorate_tls::text::Passwords;
 use siphasher::sip128::{Hasher128 as _, SipHasher24};
 use thiserror::Error;
@@ -64,8 +65,7 @@ pub enum PasswordError {
 impl Password {
     /// Keeps the hash of this password.
     pub fn new(password: &[u8]) -> Self {
-        let random = || RandomState::new().build_hasher().finish();
-        let hasher = SipHasher24::new_with_keys(random(), random());
+        let hasher = SipHasher24::new_with_keys(Seed::random().number(), Seed::random().number());
         let state = State { valid: vec![hash(hasher, password)], file_hash: None };
         Self { hasher, state: Arc::new(Mutex::new(state)), file: None }
     }
