@@ -20,7 +20,7 @@ use tokio::sync::watch;
 
 use crate::{
     Folder, FolderError,
-    admission::{Files, Settings},
+    directory_checks::{Files, Settings},
     peer_folders::PEERS,
 };
 

@@ -23,7 +23,7 @@ use quorate_machine::NodeId;
 
 use crate::{
     FolderError,
-    admission::{Files, Settings},
+    directory_checks::{Files, Settings},
     transport::Notice,
 };
 

@@ -8,7 +8,7 @@ use std::{collections::BTreeMap, fmt::Write as _, io};
 
 use quorate_machine::NodeId;
 
-use crate::{FolderError, admission::Files};
+use crate::{FolderError, directory_checks::Files};
 
 const REJOIN: &str = "REJOIN";
 

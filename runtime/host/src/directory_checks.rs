@@ -48,7 +48,7 @@ pub(crate) struct Settings {
 
 /// What a node knows about its cluster and about the data directories of its members.
 #[derive(Debug)]
-pub(crate) struct Admission {
+pub(crate) struct DirectoryChecks {
     node: NodeId,
     founders: BTreeSet<NodeId>,
     files: Files,
@@ -70,7 +70,7 @@ struct State {
     conflicting: BTreeSet<NodeId>,
 }
 
-impl Admission {
+impl DirectoryChecks {
     /// Reads what earlier runs have stored.
     pub(crate) fn open(files: Files, settings: Settings, marks: Marks) -> Result<Self, FolderError> {
         Ok(Self {
