@@ -1,7 +1,7 @@
 """The rolling upgrade of a cluster on Raft.
 
 In each mixed cluster, nodes of both versions lead and are killed. Each version catches up from a snapshot of the other.
-The replacement of a disk is rejected until the upgrade is complete. Then a disk is lost and replaced.
+A leader of each version replaces a lost disk of the other, and a third disk is replaced after the upgrade.
 """
 
 import shutil
@@ -21,6 +21,10 @@ class Replicated(Cluster):
 
     @abstractmethod
     def start(self, node: int, version: Path) -> None: ...
+
+    @abstractmethod
+    def create(self, version: Path) -> None:
+        """Makes the operator's request for a new cluster."""
 
     @abstractmethod
     def start_load(self) -> None:
@@ -47,14 +51,11 @@ class Replicated(Cluster):
     def replace_disk(self, node: int, version: Path) -> bool:
         """Makes the operator's request for a node that runs with an empty directory. Returns whether it has succeeded."""
 
-    @abstractmethod
-    def replace_own_disk(self, leader: int) -> str:
-        """Makes that request for the leader, whose disk is not lost. Returns the reply."""
-
     def upgrade_each_node(self, old: Path, new: Path) -> None:
         versions = dict.fromkeys(NODES, old)
         for node in NODES:
             self.start(node, old)
+        self.create(old)
         self.start_load()
 
         for node in sorted(NODES):
@@ -68,27 +69,27 @@ class Replicated(Cluster):
             self.kill_a_leader_of_each_version(versions, old)
             print(f"node {node} is upgraded, and each version in the cluster has led since", flush=True)
 
-    def lose_and_replace_a_disk(self, new: Path) -> None:
-        self.kill(1)
-        shutil.rmtree(self.directory / "1")
-        self.start(1, new)
-        self.wait_for_writes(NODES - {1})
-        self.wait_for("the replacement of the disk", self.replace_disk, 1, new)
+            # In a mixed cluster, this node is the only one of its version, so the leader has the other.
+            self.lose_and_replace_a_disk(3 if node == 2 else 1, versions)
+
+    def lose_and_replace_a_disk(self, node: int, versions: dict[int, Path]) -> None:
+        self.kill(node)
+        shutil.rmtree(self.directory / str(node))
+        self.start(node, versions[node])
+        self.wait_for_writes(NODES - {node})
+        self.wait_for("the replacement of the disk", self.replace_disk, node, versions[node])
 
         # Each write now needs the new disk.
         self.kill(2)
         self.wait_for_writes(NODES - {2})
-        self.start(2, new)
+        self.start(2, versions[2])
         self.wait_for_writes(NODES)
-        print("node 1 has lost its disk, and is a member with a new one", flush=True)
+        print(f"node {node} has lost its disk, and is a member with a new one", flush=True)
 
     def kill_a_leader_of_each_version(self, versions: dict[int, Path], old: Path) -> None:
         have_led: set[Path] = set()
         while have_led != set(versions.values()):
             leader = self.wait_for_writes_under_one_leader()
-            if versions[leader] != old and old in versions.values():
-                self.wait_for("the rejection of a replacement", self.rejects_replacement, leader)
-
             self.kill(leader)
             self.wait_for_writes(NODES - {leader})
 
@@ -98,9 +99,6 @@ class Replicated(Cluster):
             self.start(leader, versions[leader])
 
         self.wait_for_writes(NODES)
-
-    def rejects_replacement(self, leader: int) -> bool:
-        return "finish the rolling upgrade" in self.replace_own_disk(leader)
 
     def wait_for_writes_under_one_leader(self) -> int:
         """Returns the leader."""

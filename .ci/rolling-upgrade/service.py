@@ -108,7 +108,6 @@ class Service(Replicated):
 
     def upgrade(self, old: Path, new: Path) -> None:
         self.upgrade_each_node(old, new)
-        self.lose_and_replace_a_disk(new)
         self.end_load()
 
         for node in NODES:
@@ -121,17 +120,16 @@ class Service(Replicated):
         peers = [f"127.0.0.1:{port}" for port in self.peer_ports.values()]
         self.spawn(node, [f"{version}/examples/seats", *own, *peers])
 
+    def create(self, version: Path) -> None:
+        self.wait_for("node 1 to listen", self.status, 1)
+        self.call(1, "POST", "/cluster")
+
     def replace_disk(self, node: int, version: Path) -> bool:
         for leader in filter(self.is_leader, NODES):
             with self.connect(leader) as connection:
                 connection.call("POST", f"/members/{node}/replace-disk", f"127.0.0.1:{self.peer_ports[node]}")
             return True
         return False
-
-    def replace_own_disk(self, leader: int) -> str:
-        with self.connect(leader) as connection:
-            _, text = connection.send("POST", f"/members/{leader}/replace-disk", f"127.0.0.1:{self.peer_ports[leader]}")
-        return text
 
     def start_load(self) -> None:
         for client in self.clients:

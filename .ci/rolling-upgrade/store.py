@@ -52,7 +52,6 @@ class Store(Replicated):
 
     def upgrade(self, old: Path, new: Path) -> None:
         self.upgrade_each_node(old, new)
-        self.lose_and_replace_a_disk(new)
         self.end_load()
         self.check_words()
 
@@ -61,16 +60,14 @@ class Store(Replicated):
         peers = [f"--peer={peer}={port}" for peer, port in self.peer_ports.items()]
         self.spawn(node, [f"{version}/quorate", "serve", *own, *peers, *LIMITS])
 
+    def create(self, version: Path) -> None:
+        command = [f"{version}/quorate", "init", f"--client={self.client_ports[1]}", f"--timeout={TIMEOUT_SECONDS}s"]
+        subprocess.run(command, stdout=subprocess.DEVNULL, timeout=TIMEOUT_SECONDS, check=True)
+
     def replace_disk(self, node: int, version: Path) -> bool:
         command = [f"{version}/quorate", "member", "replace-disk", str(node), str(self.peer_ports[node])]
         clients = [f"--client={port}" for port in self.client_ports.values()]
         return subprocess.run([*command, *clients], stdout=subprocess.DEVNULL, timeout=TIMEOUT_SECONDS, check=False).returncode == 0
-
-    def replace_own_disk(self, leader: int) -> str:
-        try:
-            return self.call(leader, f"QUORATE MEMBERS REPLACE-DISK {leader} 127.0.0.1:{self.peer_ports[leader]}")
-        except OSError as error:
-            return str(error)
 
     def start_load(self) -> None:
         for node in NODES:
@@ -91,7 +88,7 @@ class Store(Replicated):
                 assert length >= known, f"node {node} has read {length} bytes after {known} were acknowledged"
 
     def watch_missing_key(self, node: int) -> None:
-        """A node of the last release would stop at the log entry that upgraded clusters use for this."""
+        """Such a transaction has its own kind of log entry, which both versions must read."""
         with socket.create_connection(("127.0.0.1", self.client_ports[node]), timeout=30) as stream, stream.makefile("rb") as replies:
             while not self.load_has_ended.wait(0.1):
                 stream.sendall(b"WATCH missing\r\nMULTI\r\nEXEC\r\n")
