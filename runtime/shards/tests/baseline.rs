@@ -3,9 +3,11 @@
 use bytes::Bytes;
 use quorate_shards::{
     Part, SnapshotReader, SnapshotWriter, StateMachine, Unreadable,
-    machine::{Command, Config, Event, Image, Lab, Node, NodeId, Tag},
+    machine::{Command, Config, Event, Lab, Node, NodeId, Tag},
 };
 use quorate_sim::overload::{Baseline, Ended, IDS, Workload};
+
+use crate::overload::start_node;
 
 /// The default number of shards.
 const SHARDS: u32 = 64;
@@ -48,11 +50,7 @@ impl Workload for Writes {
     type Node = Node;
 
     fn start(&mut self, lab: &mut Lab<Node>, id: NodeId) {
-        let is_first_start = lab.disk(id).is_none_or(|disk| *disk == Image::default());
-        lab.start(id, Config::new::<Values>(id, IDS)).unwrap();
-        if is_first_start && id == IDS[0] {
-            lab.submit(id, Command::new_cluster());
-        }
+        start_node(lab, id, Config::new::<Values>(id, IDS));
     }
 
     fn write(&mut self, lab: &mut Lab<Node>, id: NodeId, nth: usize, payload: Bytes) -> Option<Tag> {

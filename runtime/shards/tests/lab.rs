@@ -1,7 +1,7 @@
 //! A cluster of banks in one thread.
 #![allow(dead_code, reason = "each test program uses only some of these helpers")]
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{assert_matches, collections::BTreeMap, time::Duration};
 
 use quorate_shards::{
     Error, Layout, Part, Settings, Status,
@@ -9,6 +9,19 @@ use quorate_shards::{
 };
 
 use crate::bank::Bank;
+
+/// Creates a cluster of the nodes 1 to `nodes`, and runs them until they have elected their leaders.
+pub(crate) fn started_lab(nodes: u64, config: impl Fn(u64) -> Config) -> Lab<Node> {
+    let mut lab = Lab::new();
+    for id in 1..=nodes {
+        lab.start(NodeId(id), config(id)).unwrap();
+    }
+
+    lab.submit(NodeId(1), Command::new_cluster());
+    assert_matches!(lab.next_event(Duration::from_secs(20)), Some((_, Event::Done { result: Ok(_), .. })));
+    lab.run(Duration::from_secs(8));
+    lab
+}
 
 pub(crate) struct Cluster {
     pub(crate) lab: Lab<Node>,
@@ -23,14 +36,9 @@ impl Cluster {
         Self::with(nodes, |settings| settings.layout = layout)
     }
 
-    /// Creates a cluster of the nodes 1 to `initial_members`, and runs them until they have elected their leaders.
     pub(crate) fn with(initial_members: u64, edit: impl FnOnce(&mut Settings)) -> Self {
         let mut cluster = Self::unstarted(initial_members, edit);
-        for id in 1..=initial_members {
-            cluster.start(id);
-        }
-        cluster.create();
-        cluster.run_millis(8_000);
+        cluster.lab = started_lab(initial_members, |id| cluster.config::<Bank>(id));
         cluster
     }
 

@@ -3,12 +3,14 @@
 use std::cell::Cell;
 
 use quorate_shards::{
-    Encoding, Error, Layout, Part, SnapshotReader, SnapshotWriter, StateMachine, Unreadable,
-    machine::{Command, Config, NodeId},
+    Encoding, Error, Layout, Part, SnapshotReader, SnapshotWriter, StateMachine, Unreadable, machine::Command,
 };
 use serde::{Deserialize, Serialize, Serializer};
 
-use crate::{encoding::ByPosition, lab::Cluster};
+use crate::{
+    encoding::ByPosition,
+    lab::{Cluster, started_lab},
+};
 
 /// `Deposit` is decoded as `Withdraw`, because serde counts the skipped variant only when it encodes.
 #[derive(Serialize, Deserialize)]
@@ -62,12 +64,8 @@ impl Part for Till {
 }
 
 fn start() -> Cluster {
-    let mut cluster = Cluster::unstarted(1, |_| {});
-    let mut config = Config::new::<Till>(NodeId(1), [NodeId(1)]);
-    config.settings.layout = Layout::Hash(1);
-    cluster.lab.start(NodeId(1), config).unwrap();
-    cluster.create();
-    cluster.run_millis(8_000);
+    let mut cluster = Cluster::unstarted(1, |settings| settings.layout = Layout::Hash(1));
+    cluster.lab = started_lab(1, |id| cluster.config::<Till>(id));
     cluster
 }
 

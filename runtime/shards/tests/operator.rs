@@ -403,11 +403,10 @@ fn every_node_reports_sizes_leaders_metrics_and_blocked_changes() {
     let (log, lines) = mpsc::channel();
     tracing_subscriber::fmt().with_ansi(false).with_writer(move || Lines(log.clone())).init();
     let data = tempfile::tempdir().unwrap();
-    let nodes = configs::<2>(data.path()).map(|mut config| {
+    let nodes = create(configs::<2>(data.path()).map(|mut config| {
         config.settings.copies = 1;
-        start(config)
-    });
-    block_on(nodes[0].new_cluster()).unwrap();
+        config
+    }));
     block_on(nodes[0].transact((0..500).map(|account| (account, 1)))).unwrap();
     let [one, two] = [0, 1].map(|slot| block_on(nodes[slot].part_status(1)).unwrap());
     assert_eq!(one.leader, Some(one.nodes[0]));

@@ -13,6 +13,8 @@ use quorate_sim::{
     overload::{self, Cluster, Ended, IDS, Limits, Scenario, Workload},
 };
 
+use crate::lab::started_lab;
+
 const SECOND: Duration = Duration::from_secs(1);
 
 #[derive(Clone, Default)]
@@ -42,6 +44,15 @@ impl Part for Sink {
     }
 }
 
+/// Starts a node of a workload, which runs the lab itself. The first start of the first node creates the cluster.
+pub(crate) fn start_node(lab: &mut Lab<Node>, id: NodeId, config: Config) {
+    let is_first_start = lab.disk(id).is_none_or(|disk| *disk == Image::default());
+    lab.start(id, config).unwrap();
+    if is_first_start && id == IDS[0] {
+        lab.submit(id, Command::new_cluster());
+    }
+}
+
 #[derive(Default)]
 struct Calls;
 
@@ -54,11 +65,7 @@ impl Workload for Calls {
     fn start(&mut self, lab: &mut Lab<Node>, id: NodeId) {
         let mut config = Config::new::<Sink>(id, IDS);
         config.settings.layout = Layout::Hash(if depth::is_full() { 64 } else { 6 });
-        let is_first_start = lab.disk(id).is_none_or(|disk| *disk == Image::default());
-        lab.start(id, config).unwrap();
-        if is_first_start && id == IDS[0] {
-            lab.submit(id, Command::new_cluster());
-        }
+        start_node(lab, id, config);
     }
 
     fn write(&mut self, lab: &mut Lab<Node>, id: NodeId, nth: usize, payload: Bytes) -> Option<Tag> {
@@ -122,15 +129,11 @@ fn large_calls_survive_the_loss_of_their_leader() {
 /// Starts a cluster with one shard that is not quiescent, and submits a call of 1 MB to its leader. Returns
 /// the cluster, its links and the leader.
 fn begin_large_call(bytes_per_second: usize) -> (Lab<Node>, NarrowLinks<Message>, NodeId) {
-    let mut lab: Lab<Node> = Lab::new();
-    for id in IDS {
-        let mut config = Config::new::<Sink>(id, IDS);
+    let mut lab = started_lab(3, |id| {
+        let mut config = Config::new::<Sink>(NodeId(id), IDS);
         config.settings.layout = Layout::Hash(1);
-        lab.start(id, config).unwrap();
-    }
-    lab.submit(IDS[0], Command::new_cluster());
-    lab.run(8 * SECOND);
-    lab.take_events();
+        config
+    });
     let leader = NodeId(lab.node(IDS[0]).unwrap().status().parts[0].leader.unwrap());
 
     let size_of = |message: &Message| postcard::to_vec(message).unwrap().len();

@@ -15,6 +15,8 @@ use quorate_shards::{
 };
 use quorate_sim::{depth::is_full, harness::NarrowLinks};
 
+use crate::lab::started_lab;
+
 thread_local! {
     /// How many snapshots the state machines of this thread have written.
     static SNAPSHOTS: Cell<u32> = const { Cell::new(0) };
@@ -53,26 +55,11 @@ impl Part for Blobs {
 const SHARDS: u32 = 32;
 const CHUNK_BYTES: usize = 4_096;
 
-fn start(lab: &mut Lab<Node>, id: u64) {
+fn config(id: u64) -> Config {
     let mut config = Config::new::<Blobs>(NodeId(id), [1, 2, 3].map(NodeId));
     config.settings.layout = Layout::Hash(SHARDS);
     config.settings.piece_bytes = CHUNK_BYTES;
-    lab.start(NodeId(id), config).unwrap();
-}
-
-fn create_cluster(lab: &mut Lab<Node>) {
-    lab.submit(NodeId(1), Command::new_cluster());
-    lab.run(Duration::from_secs(6));
-    lab.take_events();
-}
-
-fn cluster() -> Lab<Node> {
-    let mut lab = Lab::new();
-    for id in 1..=3 {
-        start(&mut lab, id);
-    }
-    create_cluster(&mut lab);
-    lab
+    config
 }
 
 fn put(lab: &mut Lab<Node>, key: u64, bytes: usize) {
@@ -87,7 +74,7 @@ fn wait_for_write(lab: &mut Lab<Node>) {
 #[test]
 pub(crate) fn a_node_stays_responsive_while_all_its_shards_take_snapshots() {
     const SNAPSHOT_DURATION: Duration = Duration::from_millis(100);
-    let mut lab = cluster();
+    let mut lab = started_lab(3, config);
     for key in 0..300 {
         put(&mut lab, key, 100);
     }
@@ -152,7 +139,7 @@ fn catch_up(lab: &mut Lab<Node>, keys: std::ops::Range<u64>) {
         free_at.since(clock.get())
     });
 
-    start(lab, 3);
+    lab.start(NodeId(3), config(3)).unwrap();
     let values_on_node_3 = |lab: &Lab<Node>| -> usize {
         let states = (1..=SHARDS).filter_map(|shard| lab.node(NodeId(3)).unwrap().state::<Blobs>(shard));
         states.map(|state| state.0.len()).sum()
@@ -180,7 +167,7 @@ fn catch_up(lab: &mut Lab<Node>, keys: std::ops::Range<u64>) {
 
 #[test]
 pub(crate) fn a_returning_node_catches_up_without_flooding_its_links() {
-    let mut lab = cluster();
+    let mut lab = started_lab(3, config);
     catch_up(&mut lab, 0..2_000); // from snapshots
     catch_up(&mut lab, 2_000..2_700); // from logs
 }
@@ -191,17 +178,13 @@ pub(crate) fn a_returning_node_catches_up_without_flooding_its_links() {
 pub(crate) fn the_link_to_a_returning_node_is_not_idle_while_shards_wait_for_their_turn() {
     const KEYS: u64 = 1_280;
     let scale = if is_full() { 1 } else { 16 };
-    let start = |lab: &mut Lab<Node>, id| {
+    let config = |id| {
         let mut config = Config::new::<Blobs>(NodeId(id), [1, 2, 3].map(NodeId));
         config.settings.piece_bytes /= scale;
         config.settings.snapshot_log_bytes_min /= scale;
-        lab.start(NodeId(id), config).unwrap();
+        config
     };
-    let mut lab = Lab::new();
-    for id in 1..=3 {
-        start(&mut lab, id);
-    }
-    create_cluster(&mut lab);
+    let mut lab = started_lab(3, config);
 
     lab.crash(NodeId(3));
     lab.run(Duration::from_secs(4));
@@ -213,7 +196,7 @@ pub(crate) fn the_link_to_a_returning_node_is_not_idle_while_shards_wait_for_the
 
     let size_of = |message: &Message| postcard::to_vec(message).unwrap().len();
     let mut links = NarrowLinks::new(125_000_000 / scale, size_of);
-    start(&mut lab, 3);
+    lab.start(NodeId(3), config(3)).unwrap();
     links.run(&mut lab, Duration::from_millis(1_500));
 
     let node = lab.node(NodeId(3)).unwrap();
@@ -231,7 +214,7 @@ fn leaders(lab: &Lab<Node>) -> Vec<Option<u64>> {
 /// chunk size, these sizes correspond to 100 MB over links of 100 Mbit/s.
 fn write_while_node_3_catches_up(is_restarted: bool) {
     const KEYS: u64 = 800;
-    let mut lab = cluster();
+    let mut lab = started_lab(3, config);
     let preferred = leaders(&lab);
     lab.lose(|from, to, _| from == NodeId(3) || to == NodeId(3));
     lab.run(Duration::from_secs(4));
@@ -242,7 +225,7 @@ fn write_while_node_3_catches_up(is_restarted: bool) {
     lab.run(Duration::from_secs(2));
     lab.lost();
     if is_restarted {
-        start(&mut lab, 3);
+        lab.start(NodeId(3), config(3)).unwrap();
     }
 
     let mut links = NarrowLinks::new(200_000, |message| postcard::to_vec(message).unwrap().len());
@@ -279,23 +262,18 @@ pub(crate) fn leadership_returns_to_a_node_only_once_its_link_is_free() {
     write_while_node_3_catches_up(false);
 }
 
-fn start_with_tiny_chunks(lab: &mut Lab<Node>, id: u64) {
+fn config_with_tiny_chunks(id: u64) -> Config {
     let mut config = Config::new::<Blobs>(NodeId(id), [1, 2, 3].map(NodeId));
     config.settings.layout = Layout::Hash(18);
     config.settings.piece_bytes = 256;
     config.settings.snapshot_log_bytes_min = 64 << 20;
-    lab.start(NodeId(id), config).unwrap();
+    config
 }
 
 /// Node 3 is so far away that it always lags in the busy shards. Their reservations overlap, so some of the bytes
 /// that may be in flight to it are always reserved. Returns one key of each busy shard.
 fn cluster_with_a_distant_node() -> (Lab<Node>, Vec<u64>) {
-    let mut lab = Lab::new();
-    for id in 1..=3 {
-        start_with_tiny_chunks(&mut lab, id);
-    }
-
-    create_cluster(&mut lab);
+    let mut lab = started_lab(3, config_with_tiny_chunks);
     let node = lab.node(NodeId(1)).unwrap();
     let shards = node.status().parts;
     let led = shards.iter().filter(|shard| shard.nodes[0] == 1).take(3);
@@ -343,7 +321,7 @@ pub(crate) fn a_busy_shard_does_not_keep_a_distant_node_from_leading() {
     lab.run(Duration::from_secs(4));
     assert_ne!(leaders(&lab), preferred);
 
-    start_with_tiny_chunks(&mut lab, 3);
+    lab.start(NodeId(3), config_with_tiny_chunks(3)).unwrap();
     load(&mut lab, &busy, 10_000);
     assert_eq!(leaders(&lab), preferred);
 }

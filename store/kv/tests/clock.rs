@@ -4,10 +4,11 @@ use core::time::Duration;
 
 use quorate_kv::{
     Condition, End, Expiry, Operation, Query, Reply, Set, SetAnswer, Step, Transaction, TtlShape,
-    core::{Command, Config, Core, Event},
+    core::{Command, Core, Event},
 };
 use quorate_machine::{Input, Lab, Machine as _, NodeId, OutboxOf, Tag};
-use quorate_quorum::Voters;
+
+use crate::lab::{config, started_lab};
 
 /// The correct wall clock time at the start of a test.
 const START_MS: u64 = 1_700_000_000_000;
@@ -27,19 +28,13 @@ impl TestCluster {
     }
 
     fn with_memory(memory_bytes_max: u64) -> Self {
-        let mut cluster = Self { lab: Lab::new(), wall_ms: START_MS, memory_bytes_max };
-        for node in NODES {
-            cluster.start(node);
-        }
-        cluster.lab.submit(NodeId(1), Command::NewCluster);
-        cluster.advance(5_000);
-        cluster
+        let lab = started_lab(3, |config| config.memory_bytes_max = memory_bytes_max);
+        Self { lab, wall_ms: START_MS + 5_000, memory_bytes_max }
     }
 
-    /// Starts or restarts a node.
+    /// Restarts a node.
     fn start(&mut self, node: u64) {
-        let voters = Voters::majority(NODES.map(NodeId)).unwrap();
-        let mut config = Config::new(quorate_raft::Config::new(NodeId(node), voters));
+        let mut config = config(node, 3);
         config.memory_bytes_max = self.memory_bytes_max;
         self.lab.start(NodeId(node), config).unwrap();
     }
@@ -210,10 +205,7 @@ pub(crate) fn a_key_that_expired_during_an_outage_is_not_read() {
 #[test]
 fn a_wake_that_finds_an_overdue_key_moves_the_deadline() {
     let id = NodeId(1);
-    let mut lab = Lab::<Core>::new();
-    lab.start(id, Config::new(quorate_raft::Config::new(id, Voters::majority([id]).unwrap()))).unwrap();
-    lab.submit(id, Command::NewCluster);
-    lab.run(Duration::from_secs(5));
+    let mut lab = started_lab(1, |_| {});
     let operations = vec![set("token", Expiry::Ends(End::AfterMs(60_000)))];
     lab.submit(id, Command::Write { at_ms: START_MS, operations });
     lab.run(Duration::from_secs(1));

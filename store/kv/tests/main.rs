@@ -13,6 +13,7 @@ mod command;
 #[cfg(target_os = "linux")]
 mod disk;
 mod inline;
+mod lab;
 mod large_commands;
 mod laws;
 mod locks;

@@ -16,6 +16,7 @@ extern crate quorate_kv_mutants as quorate_kv;
 mod tests {
     pub(crate) mod clock;
     pub(crate) mod disk;
+    pub(crate) mod lab;
     pub(crate) mod locks;
     pub(crate) mod memory_limit;
     pub(crate) mod rescue;
