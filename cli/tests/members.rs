@@ -373,7 +373,7 @@ fn a_peer_of_an_unsupported_version_is_logged_once_with_the_remedy() {
     nodes.restart(1);
     connect_without_a_notice(&nodes);
     connect_without_a_notice(&nodes);
-    nodes.running(1).wait_for("upgrade all nodes to 0.1.13 first");
+    nodes.running(1).wait_for("upgrade all nodes to 0.2.0 first");
 
     // Once the peer is upgraded, it is accepted.
     nodes.restart(2);
@@ -381,7 +381,7 @@ fn a_peer_of_an_unsupported_version_is_logged_once_with_the_remedy() {
     wait_for_a_leader_among(nodes.running(1), &[1, 2]);
 
     let log = nodes.running(1).output();
-    assert_eq!(log.matches("upgrade all nodes to 0.1.13 first").count(), 1, "{log}");
+    assert_eq!(log.matches("upgrade all nodes to 0.2.0 first").count(), 1, "{log}");
 }
 
 #[test]

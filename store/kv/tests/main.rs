@@ -14,6 +14,7 @@ mod command;
 mod disk;
 mod extreme_settings;
 mod inline;
+mod lab;
 mod large_commands;
 mod laws;
 mod locks;
