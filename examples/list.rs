@@ -1,7 +1,7 @@
 //! Multi-leader replication: a list that three processes share. Run each in its own terminal:
 //!
 //! ```text
-//! cargo run --example list -- 1    # and 2, and 3
+//! cargo run -p quorate-examples --example list -- 1    # and 2, and 3
 //! ```
 //!
 //! Type an item to add it, or press Enter to read the list. Each process also works offline: stop the others,

@@ -2,7 +2,7 @@
 //! fails permanently 0 to 19 ms after a transfer begins. Time, messages and disks are simulated.
 //!
 //! ```text
-//! $ cargo run --example lost_coordinator
+//! $ cargo run -p quorate-examples --example lost_coordinator
 //! The coordinator on one computer: 13 transfers are done, 2 are not, 5 are blocked.
 //! The coordinator on the leader of three: 12 transfers are done, 8 are not, 0 are blocked.
 //! ```

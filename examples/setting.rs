@@ -1,7 +1,7 @@
 //! Three processes agree on one setting with a Paxos register. Run each in its own terminal:
 //!
 //! ```text
-//! cargo run --example setting -- 1    # and 2, and 3
+//! cargo run -p quorate-examples --example setting -- 1    # and 2, and 3
 //! ```
 //!
 //! Type `/new` into one of them, once, to create the cluster. Then type a value to set it, `-` to delete it, or press

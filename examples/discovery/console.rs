@@ -4,7 +4,7 @@ use std::{io, io::BufRead as _, io::Read as _, io::Write as _, sync::Arc, sync::
 
 use quorate_journal::{Inbox, Tag};
 use quorate_machine::Either::Second;
-use quorate_raft::node::{Change, Command, Event, NodeId};
+use quorate_raft::{Change, Command, Event, NodeId};
 
 use super::{Result, map::Map, map::Operation, recipe::Node, status};
 

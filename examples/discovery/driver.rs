@@ -6,7 +6,7 @@ use std::{collections::BTreeMap, net::SocketAddr, task::Poll, time::Duration, ti
 use quorate_gossip as gossip;
 use quorate_journal::{Bytes, NodeId, Output, Runner, Tag};
 use quorate_machine::Either::{First, Second};
-use quorate_raft::node as raft;
+use quorate_raft as raft;
 
 use super::log::{REPLACE, explain, print, warn};
 use super::recipe::{self, Command, Discovery, Event, Node};

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use quorate_raft::node::{Command, Event, NodeId};
+use quorate_raft::{Command, Event, NodeId};
 use serde::{Deserialize, Serialize};
 
 use super::Result;

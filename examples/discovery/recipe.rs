@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use quorate_gossip::{self as gossip, Gossip};
 use quorate_machine::Either::{self, First, Second};
 use quorate_machine::{NodeId, Pair};
-use quorate_raft::node::{self as raft, Bytes, Change, Members, RaftNode, Term};
+use quorate_raft::{self as raft, Bytes, Change, Members, RaftNode, Term};
 
 pub(crate) type Node = Pair<Gossip, RaftNode>;
 pub(crate) type Command = Either<gossip::Command, raft::Command>;

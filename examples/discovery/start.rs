@@ -6,7 +6,7 @@ use std::{collections::BTreeSet, sync::Arc, sync::mpsc, thread, time::Duration, 
 use quorate_gossip::{self as gossip, Gossip};
 use quorate_journal::{Durable, Folder, Identity, Limits, Runner};
 use quorate_machine::{Either::First, Either::Second, Seed, Time};
-use quorate_raft::node::{Builder, Command};
+use quorate_raft::{Builder, Command};
 
 use super::{Options, Result, cluster::ClusterName, console::Console, driver::Driver};
 use super::{log::warn, recipe::Discovery, tcp, udp::Udp};

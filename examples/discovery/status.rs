@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use quorate_gossip as gossip;
 use quorate_machine::{Either::First, NodeId};
-use quorate_raft::node::RaftNode;
+use quorate_raft::RaftNode;
 
 use super::log::explain;
 use super::recipe::{Command, Node};

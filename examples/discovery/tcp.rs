@@ -7,7 +7,7 @@ use std::{collections::BTreeMap, io::Read, io::Write, thread, time::Duration};
 
 use quorate_journal::{Inbox, NodeId};
 use quorate_machine::Either::Second;
-use quorate_raft::node::Message;
+use quorate_raft::Message;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
 use super::{Result, cluster::ClusterName, cluster::PROTOCOL, log::warn, recipe::Node};

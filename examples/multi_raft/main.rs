@@ -8,7 +8,7 @@
 //!
 //! ```sh
 //! id=1 mode=new # in two more terminals, id=2 mode=start and id=3 mode=start
-//! cargo run --example multi_raft $mode quorate-data/groups-$id $id 100 1=127.0.0.1:9201 2=127.0.0.1:9202 3=127.0.0.1:9203
+//! cargo run -p quorate-examples --example multi_raft $mode quorate-data/groups-$id $id 100 1=127.0.0.1:9201 2=127.0.0.1:9202 3=127.0.0.1:9203
 //! ```
 //!
 //! Type `add GROUP AMOUNT` or `get GROUP` into any of them. The groups are numbered from 0. `new` creates them, and
@@ -39,7 +39,7 @@ use std::{
     thread,
 };
 
-use quorate_raft::node::{Builder, Config, NodeId};
+use quorate_raft::{Builder, Config, NodeId};
 use tokio::{net::TcpListener, sync::mpsc};
 
 use self::{

@@ -7,7 +7,7 @@ use std::{
 
 use quorate_machine::{Durable as _, Effect, Fleet, FleetEvent, Keyed, Seed, Stepper, Tag, Time};
 use quorate_raft::Ignored;
-use quorate_raft::node::{Builder, Command, Event, NodeId, RaftNode, Waiting};
+use quorate_raft::{Builder, Command, Event, NodeId, RaftNode, Waiting};
 use serde::{Deserialize, Serialize};
 use tokio::{sync::mpsc, time::Instant};
 

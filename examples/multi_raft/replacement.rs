@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use quorate_machine::{Fleet, Keyed};
-use quorate_raft::node::{Change, Command, NodeId, RaftNode};
+use quorate_raft::{Change, Command, NodeId, RaftNode};
 
 use super::Group;
 

@@ -17,7 +17,7 @@ use tokio::{
 
 use super::{Error, Group};
 
-type Message = Keyed<Group, quorate_raft::node::Message>;
+type Message = Keyed<Group, quorate_raft::Message>;
 type Inbox = mpsc::Sender<(NodeId, Message)>;
 type Members = BTreeMap<NodeId, SocketAddr>;
 

@@ -4,7 +4,7 @@
 //!
 //! ```sh
 //! id=1 mode=new # in two more terminals, id=2 mode=start and id=3 mode=start
-//! cargo run --example raft_sqlite $mode quorate-data/sqlite-$id $id 127.0.0.1:930$id 127.0.0.1:9301,127.0.0.1:9302,127.0.0.1:9303
+//! cargo run -p quorate-examples --example raft_sqlite $mode quorate-data/sqlite-$id $id 127.0.0.1:930$id 127.0.0.1:9301,127.0.0.1:9302,127.0.0.1:9303
 //! ```
 //!
 //! The arguments after the directory are the node's id and address, the addresses of the initial members 1, 2, 3,

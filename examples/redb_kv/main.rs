@@ -2,8 +2,8 @@
 //! machine.
 //!
 //! ```sh
-//! cargo run --example redb_kv new quorate-data/kv-1 1 1=127.0.0.1:9101
-//! cargo run --example redb_kv join quorate-data/kv-2 2 1=127.0.0.1:9101 2=127.0.0.1:9102
+//! cargo run -p quorate-examples --example redb_kv new quorate-data/kv-1 1 1=127.0.0.1:9101
+//! cargo run -p quorate-examples --example redb_kv join quorate-data/kv-2 2 1=127.0.0.1:9101 2=127.0.0.1:9102
 //! ```
 //!
 //! Type `add 2 127.0.0.1:9102` into the first, and then any of [`COMMANDS`] into either.

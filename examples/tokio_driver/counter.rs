@@ -10,7 +10,7 @@ use std::{
 };
 
 use quorate_machine::{NodeId, Tag};
-use quorate_raft::node::{Command, Event, Message, RaftNode, Record};
+use quorate_raft::{Command, Event, Message, RaftNode, Record};
 use tokio::sync::mpsc;
 
 use crate::{driver::App, wal::Wal};

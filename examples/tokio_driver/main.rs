@@ -2,7 +2,7 @@
 //! `machine/docs/tokio.md` explains. Here it runs three Raft nodes that count proposals across power failures.
 //!
 //! ```text
-//! cargo run --example tokio_driver
+//! cargo run -p quorate-examples --example tokio_driver
 //! ```
 //!
 //! The network and the write-ahead logs (WALs) are in memory. So this example leaves out what the checklist in
@@ -29,7 +29,7 @@ use std::{
 };
 
 use quorate_machine::{Durable, NodeId, Seed, Time};
-use quorate_raft::node::{Builder, Command, Event, Image, RaftNode};
+use quorate_raft::{Builder, Command, Event, Image, RaftNode};
 use tokio::{sync::mpsc, task::JoinHandle};
 
 use crate::{

@@ -9,7 +9,7 @@ use std::{
 };
 
 use quorate_machine::{Durable, NodeId, Seed, Tag, Time};
-use quorate_raft::node::{Builder, Command, Event, RaftNode};
+use quorate_raft::{Builder, Command, Event, RaftNode};
 use tokio::sync::mpsc;
 
 use crate::{

@@ -5,7 +5,7 @@ use std::time::Duration;
 use quorate_gossip as gossip;
 use quorate_machine::Either::{First, Second};
 use quorate_machine::NodeId;
-use quorate_raft::node::{self as raft, Builder};
+use quorate_raft::{self as raft, Builder};
 use quorate_sim::{
     Answers, App, Bounds, ConfigOf, Invariant, NodeSet, Plan, Rng, Subject, Tag, View, generate, invariant,
 };

@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, time::Duration};
 use quorate_gossip as gossip;
 use quorate_machine::Either::{First, Second};
 use quorate_machine::{Lab, NodeId, Rng};
-use quorate_raft::node::{self as raft, Builder, Change, Index, RaftNode, Role, Term, Waiting};
+use quorate_raft::{self as raft, Builder, Change, Index, RaftNode, Role, Term, Waiting};
 use quorate_sim::{depth, harness::pick};
 
 use crate::discovery::cluster::ClusterName;

@@ -8,7 +8,7 @@ use quorate_machine::{
     Either::{self, First, Second},
     Lab, NodeId, Pair, Rng, Seed, Tag, Time,
 };
-use quorate_raft::node::{self as raft, RaftNode};
+use quorate_raft::{self as raft, RaftNode};
 use quorate_replication::{
     Seen, Store,
     store::{self, Copies},

@@ -8,7 +8,7 @@ use std::net::{SocketAddr, UdpSocket};
 use std::{collections::BTreeMap, env, error::Error, io::BufRead as _, io::stdin, mem, thread};
 
 use quorate_journal::{Codec as _, Folder, Identity, Inbox, Limits, NodeId, Output, Postcard, Runner, Tag};
-use quorate_raft::node::{Builder, Command, Event, RaftNode};
+use quorate_raft::{Builder, Command, Event, RaftNode};
 
 fn main() -> Result<(), Box<dyn Error>> {
     let id = env::args().nth(1).ok_or("which node? Run it with 1, 2 or 3")?.parse()?;

@@ -168,7 +168,7 @@ where
     /// use std::{task::Poll, time::{Duration, Instant}};
     ///
     /// use quorate_journal::{OutputOf, RunError, Runner};
-    /// use quorate_raft::node::RaftNode;
+    /// use quorate_raft::RaftNode;
     /// # fn execute(_: OutputOf<RaftNode>) {}
     /// # fn send_keepalives() {}
     ///

@@ -1,5 +1,5 @@
 //! Explains a stale read as text and as a timeline, and shrinks it. With a file name, it also writes an HTML
-//! page: `cargo run --example explain -- stale.html`
+//! page: `cargo run -p quorate-consistency --example explain -- stale.html`
 #![allow(clippy::print_stdout, reason = "an example says what it did")]
 
 use std::error::Error;

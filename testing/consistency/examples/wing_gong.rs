@@ -1,6 +1,6 @@
 //! A minimal linearizability checker for one register: the search of J. Wing and C. Gong, *Testing and
 //! Verifying Concurrent Objects*, with the memoization of G. Lowe, *Testing for Linearizability*. Run it:
-//! `cargo run --example wing_gong`.
+//! `cargo run -p quorate-consistency --example wing_gong`.
 //!
 //! The crate's `linear` module does the same for any object, faster and with a budget, and explains its
 //! verdict. `weak` and `txn` check weaker models and transactions.

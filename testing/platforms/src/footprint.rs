@@ -5,7 +5,7 @@ use core::time::Duration;
 
 use quorate_hashring::Maglev;
 use quorate_machine::{Effect, NodeId, Seed, Stepper, Time};
-use quorate_raft::node::{Builder, Command, Event, Image};
+use quorate_raft::{Builder, Command, Event, Image};
 
 use crate::{
     digest::Digest,

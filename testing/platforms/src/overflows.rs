@@ -7,7 +7,7 @@ use bytes::Bytes;
 use quorate_hashring::{Anchor, Elastic};
 use quorate_machine::{Durable, Lab, NodeId};
 use quorate_paxos::{Voters, log};
-use quorate_raft::node;
+use quorate_raft as raft;
 use quorate_wire::{Codec, Postcard};
 
 use crate::{digest::Digest, hashring};
@@ -16,11 +16,11 @@ const ID: NodeId = NodeId(1);
 const SECOND: Duration = Duration::from_secs(1);
 
 pub(crate) fn raft(digest: &mut Digest) {
-    let builder = node::Builder::new(ID, [(ID, "address")]).unwrap();
-    let list = node::Command::ProposeAll(four_gibibytes());
-    let event = respond::<node::RaftNode>(digest, builder, node::Command::NewCluster, list);
-    let node::Event::Rejected { error, .. } = event else { unreachable!("Raft must reject a list of 4 GiB") };
-    assert!(matches!(error.reason, node::Refusal::TooLarge { .. }), "{error}");
+    let builder = raft::Builder::new(ID, [(ID, "address")]).unwrap();
+    let list = raft::Command::ProposeAll(four_gibibytes());
+    let event = respond::<raft::RaftNode>(digest, builder, raft::Command::NewCluster, list);
+    let raft::Event::Rejected { error, .. } = event else { unreachable!("Raft must reject a list of 4 GiB") };
+    assert!(matches!(error.reason, raft::Refusal::TooLarge { .. }), "{error}");
 }
 
 pub(crate) fn paxos(digest: &mut Digest) {

@@ -3,7 +3,7 @@
 use alloc::vec;
 
 use quorate_machine::{NodeId, Seed, Time};
-use quorate_raft::node::{Builder, Change, Command, Event, RaftNode};
+use quorate_raft::{Builder, Change, Command, Event, RaftNode};
 
 use crate::{
     cluster::{self, Application, IDS, Image, payload},

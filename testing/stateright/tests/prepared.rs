@@ -2,7 +2,7 @@
 //! tests show that one known danger is handled in every order, and do not look for unknown ones.
 
 use quorate_machine::NodeId;
-use quorate_raft::node::{Change, Command, RaftNode, Role};
+use quorate_raft::{Change, Command, RaftNode, Role};
 use quorate_replication::{Seen, store::Copies::Majority};
 use quorate_sim::depth;
 use quorate_stateright::{App as _, Budget, Kind, Scope, Script};

@@ -53,7 +53,7 @@ fn a_raft_node_recovers_its_snapshot_log_and_addresses() {
 
 /// The writer repeated the line `third` until there was a checkpoint.
 fn assert_raft_node_continues(data: &str, repeats: usize) {
-    use quorate_raft::node::{Builder, Command, Event, RaftNode};
+    use quorate_raft::{Builder, Command, Event, RaftNode};
     let node = NODES[0];
     let mut lab = stored::<RaftNode>(data, &NODES[..1]);
     let mut expected = [&["first and second"][..], &vec!["third"; repeats], &["last"]].concat();
@@ -107,7 +107,7 @@ fn assert_raft_base_is_kept(data: &str) {
 /// Node 3 is down, so only the stored membership says that it supports learners.
 #[test]
 fn a_raft_membership_records_the_support_for_learners() {
-    use quorate_raft::node::{Builder, Change, Command, Event, RaftNode};
+    use quorate_raft::{Builder, Change, Command, Event, RaftNode};
     let mut lab = stored::<RaftNode>("20208aa5/archive", &NODES[..2]);
     for &id in &NODES[..2] {
         lab.start(id, Builder::new(id, NODES.map(|id| (id, ""))).unwrap()).unwrap();

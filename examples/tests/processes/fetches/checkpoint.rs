@@ -9,7 +9,7 @@ use std::{
     thread,
 };
 
-use quorate_raft::node::{Bytes, Index};
+use quorate_raft::{Bytes, Index};
 use quorate_sim::harness::eventually;
 use rusqlite::Connection;
 

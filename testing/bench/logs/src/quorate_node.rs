@@ -6,8 +6,8 @@ mod driver;
 pub(crate) use self::driver::Quorate as QuorateNode;
 
 pub(crate) mod api {
-    use quorate_raft::node::{Builder, Bytes, Image, NodeId, Seed, Time};
-    pub(super) use quorate_raft::node::{Command, Event, Index, RaftNode as Log, Role};
+    use quorate_raft::{Builder, Bytes, Image, NodeId, Seed, Time};
+    pub(super) use quorate_raft::{Command, Event, Index, RaftNode as Log, Role};
 
     use super::driver::IDS;
     use crate::KEEP;

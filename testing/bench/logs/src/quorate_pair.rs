@@ -11,8 +11,8 @@ mod api {
 
     use quorate_gossip::{self as gossip, Gossip};
     use quorate_machine::{NodeId, Pair, Seed, Time};
-    use quorate_raft::node::RaftNode;
-    pub(super) use quorate_raft::node::{Command, Event, Index, Role};
+    use quorate_raft::RaftNode;
+    pub(super) use quorate_raft::{Command, Event, Index, Role};
 
     use crate::quorate_node;
     pub(super) use crate::quorate_node::api::compact;

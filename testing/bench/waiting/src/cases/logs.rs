@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use quorate_machine::{Durable, Machine, NodeId, Time};
 use quorate_paxos::log as paxos;
-use quorate_raft::node::{self as raft, RaftNode};
+use quorate_raft::{self as raft, RaftNode};
 use quorate_replica::{
     self as replica, Replica, SnapshotError, SnapshotReader, SnapshotWriter, StateMachine,
 };
