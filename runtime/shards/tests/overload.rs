@@ -16,6 +16,8 @@ use quorate_sim::{
 use crate::lab::started_lab;
 
 const SECOND: Duration = Duration::from_secs(1);
+/// The nodes of the tests that run no workload.
+const MEMBERS: [NodeId; 3] = [NodeId(1), NodeId(2), NodeId(3)];
 
 #[derive(Clone, Default)]
 struct Sink;
@@ -130,11 +132,11 @@ fn large_calls_survive_the_loss_of_their_leader() {
 /// the cluster, its links and the leader.
 fn begin_large_call(bytes_per_second: usize) -> (Lab<Node>, NarrowLinks<Message>, NodeId) {
     let mut lab = started_lab(3, |id| {
-        let mut config = Config::new::<Sink>(NodeId(id), IDS);
+        let mut config = Config::new::<Sink>(NodeId(id), MEMBERS);
         config.settings.layout = Layout::Hash(1);
         config
     });
-    let leader = NodeId(lab.node(IDS[0]).unwrap().status().parts[0].leader.unwrap());
+    let leader = NodeId(lab.node(NodeId(1)).unwrap().status().parts[0].leader.unwrap());
 
     let size_of = |message: &Message| postcard::to_vec(message).unwrap().len();
     let mut links = NarrowLinks::new(bytes_per_second, size_of);
@@ -151,7 +153,7 @@ pub(crate) fn a_large_call_keeps_its_leader() {
     let (mut lab, mut links, leader) = begin_large_call(400_000);
     for _ in 0..30 {
         links.run(&mut lab, SECOND / 10);
-        for id in IDS {
+        for id in MEMBERS {
             let status = lab.node(id).unwrap().status();
             assert_eq!(status.parts[0].leader, Some(leader.0), "on {id}");
             assert!(status.unreachable.is_empty(), "on {id}: {:?}", status.unreachable);
@@ -167,6 +169,6 @@ pub(crate) fn a_node_whose_bytes_only_trickle_becomes_unreachable() {
     let (mut lab, mut links, leader) = begin_large_call(20_000);
     links.run(&mut lab, 6 * SECOND);
 
-    let follower = IDS.into_iter().find(|id| *id != leader).unwrap();
+    let follower = MEMBERS.into_iter().find(|id| *id != leader).unwrap();
     assert_eq!(lab.node(follower).unwrap().status().unreachable, [leader.0]);
 }
