@@ -19,6 +19,13 @@ impl RaftNode {
         }
     }
 
+    /// Keeps the initial membership out of the log, for an application that cannot change it. With the id zero, it is only
+    /// this node's configured list, so a recorded typo would be permanent.
+    #[doc(hidden)]
+    pub const fn leave_members_unrecorded(&mut self) {
+        self.membership.is_unrecorded = true;
+    }
+
     /// Whether the record of this start is on disk.
     #[doc(hidden)]
     pub const fn is_start_durable(&self) -> bool {

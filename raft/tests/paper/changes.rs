@@ -481,3 +481,12 @@ fn proposals_cannot_pose_as_members() {
     let tag = lab.submit(id(1), Command::Propose(bytes));
     assert_eq!(lab.refusal(tag), Some(Refusal::Reserved));
 }
+
+#[test]
+pub(crate) fn unrecorded_members_stay_out_of_the_log() {
+    let mut lab = Lab::changing(3, 3);
+    lab.raft_mut(id(1)).leave_members_unrecorded();
+    lab.elect(id(1));
+    lab.run_heartbeats(id(1), 2);
+    assert_eq!(lab.log(id(2)), [1]);
+}

@@ -508,9 +508,9 @@ fn a_node_that_is_not_a_voter_does_not_start() {
     assert_eq!(error, RecoverError::Raft(ConfigError::NotAVoter { id }.into()));
 }
 
-/// The leader records the initial membership, which then is a chunk of each snapshot.
+/// No command changes the voters, so a wrong list that reached the log could never be corrected.
 #[test]
-fn a_membership_in_the_log_or_a_snapshot_is_no_record() {
+fn the_log_has_no_membership() {
     let mut lab: Lab<OnLeader<Sum>> =
         started_lab(0, &[ONLY], |id| Config { records_max: 4, ..config(id, 1) });
     lab.run(SECOND);
@@ -519,14 +519,13 @@ fn a_membership_in_the_log_or_a_snapshot_is_no_record() {
         lab.run(SECOND);
     }
     assert!(lab.disk(ONLY).unwrap().snapshot.is_some());
-    let recorded_at = lab.node(ONLY).unwrap().raft().members().at();
-    assert!(recorded_at > Index::ZERO);
+    assert_eq!(lab.node(ONLY).unwrap().raft().members().at(), Index::ZERO);
 
     for sum in [6, 16] {
         start(&mut lab, |config| config.records_max = 4);
         lab.run(SECOND);
         assert_eq!(lab.node(ONLY).map(|node| *node.image()), Some(sum));
-        assert_eq!(lab.node(ONLY).unwrap().raft().members().at(), recorded_at);
+        assert_eq!(lab.node(ONLY).unwrap().raft().members().at(), Index::ZERO);
 
         for _ in 0..10 {
             lab.submit(ONLY, Command::Machine(1));

@@ -9,6 +9,3 @@ use quorate_paxos as paxos;
 use quorate_raft as raft;
 
 pub use self::both::{describe, start};
-use crate::node::Start;
-
-const fn prepare_raft(_: &mut raft::RaftNode, _: &Start) {}

@@ -6,7 +6,7 @@ mod raft_node;
 
 use quorate_machine::{Seed, Time};
 
-use super::{machine, paxos, prepare_raft, raft};
+use super::{machine, paxos, raft};
 use crate::{
     messages::Description,
     node::{Process, Start},

@@ -8,7 +8,7 @@ use super::{
 };
 use crate::{
     node::{Membership, Report, Request, Start, Status},
-    settings::{CHUNK_BYTES, PROPOSAL_BYTES_MAX},
+    settings::{CHUNK_BYTES, PROPOSAL_BYTES_MAX, Protocol},
 };
 
 impl Adapter for RaftNode {
@@ -21,7 +21,9 @@ impl Adapter for RaftNode {
             .configure(|config| configure(config, start));
 
         let mut node = builder.start(image, seed, now).expect("the node must start");
-        super::prepare_raft(&mut node, start);
+        if start.settings.protocol == Protocol::FixedRaft {
+            node.leave_members_unrecorded();
+        }
         node
     }
 
