@@ -20,7 +20,7 @@ fn differences_are_reported_line_by_line() {
     let assert_reports = |samples: &[_], lines: &[&str]| {
         let why = golden(FILE, samples).expect_err("they differ");
         assert!(lines.iter().all(|line| why.contains(line)), "{why}");
-        assert!(why.contains("LAWS_BLESS=1 cargo test golden"), "{why}");
+        assert!(why.contains("LAWS_BLESS=1 cargo test -p quorate-sim golden"), "{why}");
     };
 
     let changed = ("a version", ZERO);

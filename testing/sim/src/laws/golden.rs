@@ -75,8 +75,9 @@ impl Golden {
         }
 
         Err(format!(
-            "the encodings differ from {}:{difference}\nto accept the change: LAWS_BLESS=1 cargo test golden",
-            self.file.display()
+            "the encodings differ from {}:{difference}\nto accept the change: LAWS_BLESS=1 {} golden",
+            self.file.display(),
+            runner::cargo_test()
         ))
     }
 
