@@ -19,8 +19,8 @@ impl RaftNode {
         }
     }
 
-    /// Keeps the initial membership out of the log, for an application that cannot change it. With the id zero, it is only
-    /// this node's configured list, so a recorded typo would be permanent.
+    /// Keeps the initial membership out of the log until a change, for an application that cannot remove a voter. With the
+    /// id zero, it is only this node's configured list, so a recorded typo would be permanent.
     #[doc(hidden)]
     pub const fn leave_members_unrecorded(&mut self) {
         self.membership.is_unrecorded = true;

@@ -508,7 +508,28 @@ fn a_node_that_is_not_a_voter_does_not_start() {
     assert_eq!(error, RecoverError::Raft(ConfigError::NotAVoter { id }.into()));
 }
 
-/// No command changes the voters, so a wrong list that reached the log could never be corrected.
+/// No command removes a voter, so a wrong list that reached the log could never be corrected.
+#[test]
+fn with_the_id_zero_a_restart_corrects_the_wrong_list_of_a_leader() {
+    let mut lab: Lab<OnLeader<Sum>> = Lab::new();
+    for id in MEMBERS {
+        let mut config = config(id, if id == MEMBERS[0] { 4 } else { 3 });
+        if id != MEMBERS[0] {
+            config.raft.election_timeout *= 10;
+        }
+        lab.replace_disk(id, image_without_id());
+        lab.start(id, config).expect("a node");
+    }
+    lab.run(SECOND * 5);
+    assert_eq!(lab.take_events(), [(MEMBERS[0], Event::Runs(true))]);
+
+    for id in MEMBERS {
+        lab.start(id, config(id, 3)).expect("a node");
+        let voters = lab.node(id).unwrap().raft().members().target();
+        assert!(!voters.contains(&NodeId(4)), "{id} has the voters {voters:?}");
+    }
+}
+
 #[test]
 fn the_log_has_no_membership() {
     let mut lab: Lab<OnLeader<Sum>> =
