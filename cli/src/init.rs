@@ -126,7 +126,7 @@ async fn wait_until_it_serves(connection: &mut Connection) -> Result<(), Problem
 
 /// A node accepts the request if it has not heard from its cluster yet. It then waits for something else.
 fn is_first_start(waiting: &Waiting) -> bool {
-    !["addition", "replacement", "lost_majority"].contains(&waiting.reason.as_str())
+    !["addition", "replacement", "lost_majority", "restored"].contains(&waiting.reason.as_str())
 }
 
 fn lost_connection(error: impl Display) -> Problem {

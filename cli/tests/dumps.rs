@@ -53,17 +53,24 @@ fn a_dump_is_restored_at_the_first_start_only() {
 }
 
 #[test]
-fn a_node_with_another_dump_or_none_serves_nothing_until_its_disk_is_replaced() {
+fn a_restore_needs_all_nodes_with_the_same_dump_and_replaces_no_lost_disk() {
     let files = Files::new();
     let chosen = dump_with(&files, "chosen");
     let other = dump_with(&files, "other");
     let mut nodes = Nodes::new(3, &[]);
     nodes.start_from(1, &chosen);
     nodes.start_from(2, &chosen);
-    assert_value(&nodes, 1, "chosen");
+    nodes.running(1).wait_for("the new cluster waits for node 3");
 
     nodes.start_from(3, &other);
-    nodes.running(3).wait_for("another cluster");
+    nodes.running(1).wait_for("node 3 and this node were not restored from the same dump");
+    nodes.wipe(3);
+    nodes.start_from(3, &chosen);
+    assert_value(&nodes, 3, "chosen");
+
+    nodes.wipe(3);
+    nodes.start_from(3, &chosen);
+    nodes.running(3).wait_for("empty this node's data directory, and start it without --restore");
     nodes.wipe(3);
 
     nodes.restart(3);

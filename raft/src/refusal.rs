@@ -104,6 +104,16 @@ pub enum Refusal {
         /// That node.
         node: NodeId,
     },
+    /// The node to add was restored from a backup, so it can only create a new cluster.
+    #[error(
+        "node {} was restored from a backup, so it cannot join an existing cluster: empty its write-ahead log and its \
+         state, start it without the backup, and repeat the command",
+        node.0
+    )]
+    Restored {
+        /// That node.
+        node: NodeId,
+    },
     /// The last voter cannot be removed or demoted, and cannot transfer its leadership.
     #[error("no other voter would remain")]
     NoOtherVoter,

@@ -1,7 +1,7 @@
 //! What stored data needs.
 //!
-//! **A WAL without an identity** has the id zero, unless it is empty. It gets a record of that identity only together
-//! with its first membership that names another WAL. So if a WAL has such a membership but no identity, that record was dropped.
+//! **A WAL without an identity** has the id zero, unless it is empty. Its next start records that identity, and so the node
+//! that owns it. So if a WAL has a membership that names other ids, but no identity, that record was dropped.
 //!
 //! **Releases up to 0.1.13 let a node rejoin** after it had lost its WAL. It requested a *barrier*, an entry that the others
 //! committed without it, and had to vote as if its log ended there. The state of that is in the two highest bits of the
@@ -20,9 +20,9 @@
 
 use crate::{
     id::{Index, LogId, Term},
-    membership::{log::MembershipLog, members::Members},
+    membership::log::MembershipLog,
     shared::{identity::WalId, wal_admission::Admission},
-    state::{Out, RaftNode},
+    state::RaftNode,
     storage::record::Image,
 };
 
@@ -73,14 +73,5 @@ impl RaftNode {
     /// The entry that a candidate's log must reach for this node's vote.
     pub(crate) fn last_for_votes(&self) -> LogId {
         if self.awaits_barrier() { self.log.last().max(self.barrier) } else { self.log.last() }
-    }
-
-    /// Records the identity zero before the record of a membership that names other WALs. [`lacks_identity`] relies on that.
-    #[cold]
-    pub(crate) fn announce_wal_ids(&mut self, out: &mut Out) {
-        if self.membership.newest_first().any(Members::has_wal_ids) {
-            self.admission.require_record();
-            self.record_identity(out);
-        }
     }
 }

@@ -10,7 +10,8 @@ use quorate_raft::{
 use quorate_subjects::raft::create_cluster;
 
 use crate::node::{
-    A, B, C, D, MILLI, add, builder, cluster, listing, node, outcome, proposals, rejection, wipe, writes,
+    A, B, C, D, MILLI, add, builder, cluster, listing, node, outcome, proposals, rejection, upgraded_cluster,
+    wipe, writes,
 };
 
 const E: NodeId = NodeId(5);
@@ -191,6 +192,14 @@ pub(crate) fn a_node_does_not_start_from_the_wal_of_another_one() {
         assert!(matches!(error, RecoverError::OtherNode { id: C, found, .. } if found == owner), "{error:?}");
         assert!(error.to_string().contains("check the node's id and the path"), "{error}");
     }
+}
+
+#[test]
+pub(crate) fn a_wal_with_the_id_zero_records_its_owner_at_its_next_start() {
+    let mut lab = upgraded_cluster(|builder| builder);
+    lab.replace_disk(B, lab.disk(C).unwrap().clone());
+    let error = lab.start(B, builder(B)).unwrap_err();
+    assert!(matches!(error, RecoverError::OtherNode { id: B, found: C, .. }), "{error:?}");
 }
 
 #[test]

@@ -230,7 +230,7 @@ pub(crate) fn a_node_that_was_added_again_gets_no_removal_notice() {
 }
 
 #[test]
-pub(crate) fn an_upgraded_cluster_sends_and_stores_nothing_new() {
+fn an_upgraded_cluster_keeps_the_id_zero() {
     let mut lab = upgraded_cluster(|builder| builder);
     lab.lose(|_, _, message| message.envelope != Envelope::ZERO || matches!(message.body, Body::Hello(_)));
     for id in [A, B, C] {
@@ -242,7 +242,6 @@ pub(crate) fn an_upgraded_cluster_sends_and_stores_nothing_new() {
     lab.run(SECOND);
 
     assert_eq!(lab.lost(), []);
-    assert!([A, B, C].iter().all(|id| lab.disk(*id).unwrap().identity.is_none()));
 }
 
 #[test]

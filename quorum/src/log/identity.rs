@@ -34,7 +34,7 @@ pub struct Identity {
     pub own: Peer,
     /// How far it is on its way into a cluster.
     pub stage: Stage,
-    /// That cluster, from [`Stage::Pledged`] on.
+    /// That cluster, from [`Stage::Pledged`] on. In [`Stage::Restored`], a hash that stands for the backup.
     pub cluster: ClusterId,
     /// The initial members of that cluster, sorted by id, if this WAL is one of them. Otherwise empty.
     pub initial: Vec<Peer>,
@@ -53,6 +53,9 @@ pub enum Stage {
     Pledged,
     /// It belongs to the cluster permanently. The cluster's membership decides whether it counts there.
     Admitted,
+    /// It holds a backup, and has promised nothing. It can only create a new cluster, together with initial members that
+    /// hold the same backup. This stage is ordered before all others.
+    Restored = -1,
 }
 
 /// Separate the purposes for which ids are hashed.
@@ -92,6 +95,11 @@ impl Identity {
     pub fn sole_member(node: NodeId, seed: &Seed) -> Self {
         let own = Self::empty(node, seed).own;
         Self { own, stage: Stage::Admitted, cluster: ClusterId::of(&[own]), initial: alloc::vec![own] }
+    }
+
+    /// The identity of a new WAL that holds a backup. The number `backup` is the same for each of its copies.
+    pub fn restored(node: NodeId, backup: u64, seed: &Seed) -> Self {
+        Self { stage: Stage::Restored, cluster: ClusterId(backup), ..Self::empty(node, seed) }
     }
 
     /// The identity of a WAL that has records, but none of an identity.

@@ -23,6 +23,18 @@ pub enum Waiting {
         /// One whose list differs from this node's.
         node: NodeId,
     },
+    /// A new cluster cannot be created, because its initial members were not all restored from the same backup.
+    #[non_exhaustive]
+    OtherBackup {
+        /// One that has another backup than this node. Or only one of the two has a backup.
+        node: NodeId,
+    },
+    /// This node was restored from a backup, so it can only create a new cluster. But it hears a member of an existing one.
+    #[non_exhaustive]
+    Restored {
+        /// That member. If there are several, this is the one with the lowest id.
+        node: NodeId,
+    },
     /// A new cluster cannot be completed, because an initial member has changed its WAL or its list meanwhile.
     #[non_exhaustive]
     Interrupted {
@@ -60,6 +72,19 @@ impl fmt::Display for Waiting {
             Self::OtherList { node } => write!(
                 f,
                 "node {} lists other initial members than this node: restart them with the same list",
+                node.0
+            ),
+            Self::OtherBackup { node } => write!(
+                f,
+                "node {} and this node were not restored from the same backup, which all initial members need: stop the \
+                 one that lacks the right backup, empty its write-ahead log (WAL) and its state, and restore it",
+                node.0
+            ),
+            Self::Restored { node } => write!(
+                f,
+                "this node was restored from a backup, but node {} belongs to an existing cluster. To join that cluster, \
+                 empty this node's write-ahead log (WAL) and its state, and start it without the backup. To replace that \
+                 cluster, stop all its nodes",
                 node.0
             ),
             Self::Interrupted { node } => write!(

@@ -5,6 +5,7 @@
 //!    id. It pledges that id, once, if it has been asked for a new cluster or a peer has pledged the same.
 //! 3. It is admitted once all others have pledged that id, or one of them shows that it has been admitted.
 //! 4. Any other WAL is admitted by the first message that is addressed to it, which a membership must have named.
+//! 5. A WAL that holds a backup pledges unasked, but only with WALs that hold the same one. Rule 4 does not admit it.
 //!
 //! The protocol sends the [`Hello`]s, writes the records, and names the WALs in its memberships.
 
@@ -36,7 +37,7 @@ pub struct Hello {
     pub wal: WalId,
     /// Its stage.
     pub stage: Stage,
-    /// Its cluster, from [`Stage::Pledged`] on.
+    /// Its cluster, from [`Stage::Pledged`] on. In [`Stage::Restored`], a hash that stands for the backup.
     pub cluster: ClusterId,
     /// A hash of the ids of the initial members that the sender lists, or zero once it is admitted.
     pub list: u64,
@@ -107,6 +108,11 @@ impl Hello {
     pub fn bound_to(&self) -> Option<ClusterId> {
         (self.stage >= Stage::Pledged).then_some(self.cluster)
     }
+
+    /// The backup with which the sender waits for a new cluster.
+    fn backup(&self) -> Option<ClusterId> {
+        (self.stage == Stage::Restored).then_some(self.cluster)
+    }
 }
 
 impl Admission {
@@ -120,14 +126,13 @@ impl Admission {
     ) -> Self {
         let is_recorded = stored.is_some();
         let identity = stored.unwrap_or_else(assume);
-        let has_changed = !is_recorded && identity != Identity::unrecorded(identity.own.node);
         let pledged: Vec<NodeId> = identity.initial.iter().map(|member| member.node).collect();
         let list = if pledged.is_empty() { list.to_vec() } else { pledged };
 
         Self {
             identity,
             is_recorded,
-            has_changed,
+            has_changed: !is_recorded,
             unsynced: 0,
             list,
             heard: Vec::new(),
@@ -176,7 +181,7 @@ impl Admission {
     pub fn on_other(&mut self, now: Time, from: NodeId, envelope: &Envelope) -> Result<(), Misaddressed> {
         let is_bound = self.identity.stage >= Stage::Pledged;
         let is_other_cluster = is_bound && envelope.cluster != self.identity.cluster;
-        if !is_other_cluster && envelope.to == self.identity.own.wal {
+        if !is_other_cluster && envelope.to == self.identity.own.wal && self.backup().is_none() {
             self.identity.cluster = envelope.cluster;
             self.enter(Stage::Admitted);
             return Ok(());
@@ -244,7 +249,7 @@ impl Admission {
         match self.identity.stage {
             // The request was a mistake. If it stayed, it could create a second cluster at any later start.
             Stage::Requested if self.members(now).next().is_some() => self.enter(Stage::Empty),
-            Stage::Empty | Stage::Requested => self.pledge(now),
+            Stage::Restored | Stage::Empty | Stage::Requested => self.pledge(now),
             Stage::Pledged if self.is_founded(now) => self.enter(Stage::Admitted),
             Stage::Pledged | Stage::Admitted => {}
         }
@@ -258,7 +263,7 @@ impl Admission {
     /// Rule 2.
     fn pledge(&mut self, now: Time) {
         let is_pledged_by_peer = self.reports(now).any(|(_, hello)| hello.stage == Stage::Pledged);
-        let is_wanted = self.identity.stage == Stage::Requested || is_pledged_by_peer;
+        let is_wanted = self.is_requested() || is_pledged_by_peer;
         if !is_wanted {
             return;
         }
@@ -274,7 +279,17 @@ impl Admission {
         self.enter(Stage::Pledged);
     }
 
-    /// The initial members with their WALs, if this node is one of them, and all have just reported the same list.
+    /// A restore is the operator's request for a new cluster.
+    const fn is_requested(&self) -> bool {
+        matches!(self.identity.stage, Stage::Requested | Stage::Restored)
+    }
+
+    /// The backup with which this WAL waits for a new cluster.
+    fn backup(&self) -> Option<ClusterId> {
+        (self.identity.stage == Stage::Restored).then_some(self.identity.cluster)
+    }
+
+    /// The initial members with their WALs, if this node is one of them, and all have just reported the same list and backup.
     fn initial_members(&self, now: Time) -> Result<Vec<Peer>, Waiting> {
         let own = self.identity.own;
         if !self.list.contains(&own.node) {
@@ -286,6 +301,12 @@ impl Admission {
             |node: &NodeId| self.report_of(now, *node).is_some_and(|hello| hello.list != list);
         if let Some(node) = self.others().find(has_other_list) {
             return Err(Waiting::OtherList { node });
+        }
+
+        // A peer that has pledged has compared the backups of the WALs in its pledge.
+        let differs = |hello: &Hello| hello.bound_to().is_none() && hello.backup() != self.backup();
+        if let Some(node) = self.others().find(|node| self.report_of(now, *node).is_some_and(differs)) {
+            return Err(Waiting::OtherBackup { node });
         }
 
         let mut initial = alloc::vec![own];
@@ -365,14 +386,6 @@ impl Admission {
         Some(self.identity.clone())
     }
 
-    /// Makes an [unrecorded](Identity::unrecorded) identity need a record. Tables that drop a WAL's identity can then
-    /// be told from a WAL with the id zero.
-    pub const fn require_record(&mut self) {
-        if !self.is_recorded {
-            self.has_changed = true;
-        }
-    }
-
     /// The oldest record from [`take_record`](Self::take_record) is durable. That can change the identity again.
     pub fn on_durable(&mut self, now: Time) {
         self.unsynced = self.unsynced.saturating_sub(1);
@@ -447,6 +460,9 @@ impl Admission {
 
     /// Whether a membership of this node's cluster may name the sender of `hello`.
     pub fn may_name(&self, hello: &Hello) -> bool {
+        if hello.backup().is_some() {
+            return false;
+        }
         !hello.is_request && hello.bound_to().is_none_or(|cluster| cluster == self.identity.cluster)
     }
 }
@@ -469,10 +485,19 @@ impl Admission {
         self.has_other_wal(now, member) && !self.report_of(now, member.node).is_some_and(is_admitted)
     }
 
+    /// Whether `node` has just reported a WAL that holds a backup, and so cannot join an existing cluster.
+    pub fn has_restored_wal(&self, now: Time, node: NodeId) -> bool {
+        self.report_of(now, node).and_then(Hello::backup).is_some()
+    }
+
     /// What this node waits for, if it has no leader. An admitted one `has_lost_majority` if the voters that have not
     /// [lost their WALs](Self::has_lost_wal) cannot form a quorum.
     pub fn waiting(&self, now: Time, has_lost_majority: bool) -> Option<Waiting> {
         match self.identity.stage {
+            Stage::Restored => match self.members(now).next() {
+                Some((node, _)) => Some(Waiting::Restored { node }),
+                None => Some(self.why_no_pledge(now)),
+            },
             Stage::Empty | Stage::Requested => {
                 let standing = self.members(now).map(|(_, hello)| hello.standing).max();
                 Some(standing.map_or_else(|| self.why_no_pledge(now), Standing::reason))
@@ -497,7 +522,7 @@ impl Admission {
     fn why_no_pledge(&self, now: Time) -> Waiting {
         let mut reports = self.reports(now);
         let requester = reports.find(|(_, hello)| hello.stage >= Stage::Requested).map(|(node, _)| node);
-        let is_requested = self.identity.stage == Stage::Requested || requester.is_some();
+        let is_requested = self.is_requested() || requester.is_some();
 
         let initial = match self.initial_members(now) {
             Err(Waiting::InitialMember { .. }) | Ok(_) if !is_requested => return Waiting::NewCluster,

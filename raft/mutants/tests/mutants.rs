@@ -15,6 +15,7 @@ mod links;
 
 #[path = "../../tests"]
 mod tests {
+    pub(crate) mod backups;
     pub(crate) mod departures;
     pub(crate) mod disk;
     pub(crate) mod first_start;
@@ -60,7 +61,7 @@ use quorate_raft::{
 use quorate_sim::{Plan, explore::explore, hunt::Seeded, laws, run, shrink};
 use quorate_subjects::{
     endurance,
-    raft::{Cluster, members, plans},
+    raft::{Cluster, members, plans, wals},
 };
 
 use self::{paper::*, tests::*};
@@ -88,6 +89,7 @@ const SIMULATIONS: &[hunt::Simulation] = &[
         |seed| members::Cluster.outage_plan(seed),
         |mutant| Seeded::in_plans(mutant, members::Cluster),
     ),
+    ("lost disks", 600, wals::plan, |mutant| Seeded::in_plans(mutant, wals::Cluster)),
     ("endurance", 60, endurance::plan, |mutant| {
         Seeded::in_plans(mutant, endurance::Cluster::<RaftNode>::default())
     }),

@@ -8,6 +8,7 @@ use quorate_machine::{Aside, NodeId, Tag, Time};
 
 use crate::{
     ignored::IgnoreReason,
+    membership::members::Members,
     message::{Body, Message},
     refusal::Refusal,
     shared::{
@@ -56,6 +57,23 @@ impl RaftNode {
     pub(crate) fn has_other_wal(&self, member: NodeId) -> bool {
         let named = self.members().peer(member);
         named.is_some_and(|named| self.admission.has_other_wal(self.clock.latest(), named))
+    }
+
+    /// Whether `node` has just reported a WAL that holds a backup. For `quorate-replica`; not part of the public API.
+    #[doc(hidden)]
+    pub fn has_restored_wal(&self, node: NodeId) -> bool {
+        self.admission.has_restored_wal(self.clock.latest(), node)
+    }
+
+    /// Rejects the addition of a node whose WAL no membership may name. It would wait until that WAL is emptied.
+    pub(crate) fn check_added_wals(&self, members: &Members) -> Result<(), Refusal> {
+        for &node in members.addresses().keys() {
+            let is_added = !self.members().addresses().contains_key(&node);
+            if is_added && self.has_restored_wal(node) {
+                return Err(Refusal::Restored { node });
+            }
+        }
+        Ok(())
     }
 
     fn has_lost_majority(&self) -> bool {
@@ -152,7 +170,11 @@ impl RaftNode {
     }
 
     fn check_wal(&mut self, from: NodeId, hello: &Hello) {
-        if hello.bound_to().is_some_and(|cluster| cluster != self.identity().cluster) {
+        // Right after a restore, an initial member's earlier report can still arrive.
+        let is_named = self.members().wal(from) == Some(hello.wal);
+        if self.has_restored_wal(from) && !is_named {
+            self.ignore(from, IgnoreReason::Restored);
+        } else if hello.bound_to().is_some_and(|cluster| cluster != self.identity().cluster) {
             self.ignore(from, IgnoreReason::OtherCluster);
         } else if self.has_other_wal(from) {
             self.ignore(from, IgnoreReason::FromOtherWal);

@@ -1,10 +1,10 @@
 //! WALs that 0.1.13 has begun, also in the middle of a rejoin. `src/stored.rs` describes them.
 
 use quorate_raft::{
-    Body, Command, IgnoreReason, Image, Index, LogId, Record, Refusal, Role, Stage, Term, Waiting, WalId,
+    Body, Command, IgnoreReason, Image, Index, LogId, Refusal, Role, Stage, Term, Waiting, WalId,
 };
 
-use crate::lab::{Lab, add, add_learner, at, id, is_append, remove};
+use crate::lab::{Lab, add, at, id, is_append, remove};
 
 const REQUESTS_BARRIER: u64 = 0b01 << 62;
 const HAS_BARRIER: u64 = 0b10 << 62;
@@ -158,36 +158,4 @@ pub(crate) fn a_node_with_a_log_stays_a_member_despite_a_request_for_a_barrier()
 
     let identity = lab.raft(id(3)).identity();
     assert_eq!((identity.own.wal, identity.stage), (WalId::ZERO, Stage::Admitted));
-}
-
-/// Without that record, a restart would conclude that the identity has been dropped.
-#[test]
-pub(crate) fn an_identity_is_recorded_just_before_the_first_membership_that_names_a_wal() {
-    for by_snapshot in [false, true] {
-        let mut lab = Lab::changing_with(4, 3, |config| config.log_keep_entries = 0).with_id_zero();
-        lab.elect(id(1));
-        lab.run_heartbeats(id(1), 2);
-        assert_eq!([1, 2, 3].map(|node| lab.disk(id(node)).identity.is_some()), [false; 3]);
-
-        lab.isolate(id(3));
-        lab.run_heartbeats(id(1), 8);
-        lab.change(id(1), [add_learner(4, "new")]);
-        lab.run_heartbeats(id(1), 2);
-        assert_eq!([1, 2].map(|node| lab.disk(id(node)).identity.is_some()), [true; 2]);
-        if by_snapshot {
-            lab.compact(id(1), &["state"]);
-        }
-
-        lab.heal();
-        lab.hold_disk(id(3), true);
-        let mut records = Vec::new();
-        for _ in 0..12 {
-            lab.run_heartbeats(id(1), 1);
-            records.extend(lab.unsynced(id(3)));
-            lab.sync(id(3));
-        }
-        let first = records.iter().find(|record| !matches!(record, Record::Part { .. }));
-        assert!(matches!(first, Some(Record::Identity(_))), "{first:?}");
-        assert_eq!(lab.status(id(3)).counters.installs, u64::from(by_snapshot));
-    }
 }

@@ -61,7 +61,8 @@ impl Cluster {
         }
 
         let unwritable = |source| FolderError::Unwritable { path: folder.path().join(CLUSTER), source };
-        begin_from(folder, founders, []).map_err(unwritable)
+        begin_from(folder, founders, []).map_err(unwritable)?;
+        Ok(())
     }
 
     pub(crate) fn open(files: Files, settings: &Settings) -> Result<Self, FolderError> {
@@ -158,10 +159,11 @@ impl Cluster {
     }
 }
 
-/// Records that the cluster of a new directory is bootstrapped from existing data, such as a backup. Nodes
-/// that are bootstrapped from other data reject this one.
+/// Records that the cluster of a new directory is bootstrapped from existing data, such as a backup. Returns a hash of
+/// the initial members and that data.
 ///
-/// Two clusters that start from the same data distinguish their nodes by directory ids, and reject each
+/// A write-ahead log with an id must record that hash itself. Without an id, nodes with another hash reject this one.
+/// Two such clusters that start from the same data distinguish their nodes by directory ids, and reject each
 /// other's messages. Such a node does not stop with [`RunError::OtherFolder`](crate::RunError::OtherFolder),
 /// since the peer that knows it by another directory may be left over from an earlier restore.
 ///
@@ -171,9 +173,12 @@ pub fn begin_from<'a>(
     folder: &Folder,
     founders: &BTreeSet<NodeId>,
     data: impl IntoIterator<Item = &'a [u8]>,
-) -> io::Result<()> {
+) -> io::Result<u64> {
     folder.store_founders(founders).map_err(io::Error::other)?;
-    folder.write_text(CLUSTER, &text_of(derive_id(founders, data)))
+
+    let id = derive_id(founders, data);
+    folder.write_text(CLUSTER, &text_of(id))?;
+    Ok(u64::from_le_bytes(id.to_bytes()))
 }
 
 /// Whether the list of initial members (`MEMBERS`) was deleted from the data directory of a cluster's node. A crash cannot

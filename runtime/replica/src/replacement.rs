@@ -116,8 +116,13 @@ impl Replacements {
         let position = self.pending.iter().position(|replacement| replacement.change == Some(number))?;
         self.pending[position].is_added = false;
 
-        let is_final =
-            matches!(refusal, Refusal::TooLarge { .. } | Refusal::TooManyVoters | Refusal::NoOtherVoter);
+        let is_final = matches!(
+            refusal,
+            Refusal::TooLarge { .. }
+                | Refusal::TooManyVoters
+                | Refusal::NoOtherVoter
+                | Refusal::Restored { .. }
+        );
         is_final.then(|| (self.pending.remove(position).tag, Failure::Refused(refusal)))
     }
 
@@ -179,6 +184,9 @@ impl Replacement {
         let is_blocked = members.are_changing() && !members.joining().any(|joining| joining == id);
         if is_blocked || waited < self.patience(raft, config) {
             return Ok(Advance::Wait);
+        }
+        if raft.has_restored_wal(id) {
+            return Err(Failure::Refused(Refusal::Restored { node: id }));
         }
         Ok(Advance::Change(Change::Remove { id }))
     }

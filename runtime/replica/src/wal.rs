@@ -2,7 +2,7 @@
 
 use quorate_raft::{RaftNode, Stage, WalId};
 
-/// Whether the WAL has an id. That is so unless 0.1.13 or an earlier release has begun it, or it was restored from a
+/// Whether the WAL has an id. That is so unless 0.1.13 or an earlier release has begun it, or 0.2.0 has restored it from a
 /// backup on several nodes.
 pub fn has_wal_id(raft: &RaftNode) -> bool {
     raft.identity().own.wal != WalId::ZERO

@@ -59,7 +59,7 @@ fn after_a_joining_node_has_written(members: &[u64], encoding: Encoding) -> Vec<
         let config = config_of(id, members);
         let last = LogId { term: Term(1), index: Index(1) };
         let mut disk = Image::default();
-        for record in first_records(&config.raft, last, parts.clone(), &Seed::from_parts(id, 1)) {
+        for record in first_records(&config.raft, last, parts.clone(), 7, &Seed::from_parts(id, 1)) {
             RaftNode::absorb(&mut disk, record).unwrap();
         }
         lab.replace_disk(NodeId(id), disk);

@@ -2,10 +2,13 @@
 
 use std::time::Duration;
 
-use quorate_machine::{NodeId, Tag};
+use quorate_machine::{Durable as _, NodeId, Seed, Tag};
 use quorate_quorum::Voters;
-use quorate_raft::{Image, Index, Refusal, Role};
-use quorate_replica::{Change, Command, Config, Event, Failure, NotReady, Waiting, checks::Warnings};
+use quorate_raft::{Image, Index, LogId, RaftNode, Refusal, Role, Term};
+use quorate_replica::{
+    Change, Command, Config, Encoding, Event, Failure, NotReady, Waiting,
+    checks::{Warnings, first_records, write_state_as},
+};
 
 use crate::lab::{NodeEvent, ReadNumber, TextLab, Texts};
 
@@ -56,6 +59,20 @@ fn running() -> (TextLab, NodeId, NodeId) {
 
 fn restart_empty(lab: &mut TextLab, id: NodeId) {
     lab.replace_disk(id, Image::default());
+    start(lab, id);
+}
+
+/// Starts a node from the backup of a state with five commands.
+fn restore(lab: &mut TextLab, id: NodeId) {
+    let config = quorate_raft::Config::new(id, Voters::majority(ALL).unwrap());
+    let parts = write_state_as(Encoding::Names, &mut Texts { count: 5, padding: 0 }, 100).unwrap();
+    let last = LogId { term: Term(1), index: Index(1) };
+
+    let mut disk = Image::default();
+    for record in first_records(&config, last, parts, 7, &Seed::from_parts(id.0, 0)) {
+        RaftNode::absorb(&mut disk, record).unwrap();
+    }
+    lab.replace_disk(id, disk);
     start(lab, id);
 }
 
@@ -286,4 +303,37 @@ pub(crate) fn a_replaced_wal_names_the_remedy_even_after_it_has_learned_of_its_r
 
     let not_ready = Failure::NotReady(NotReady::Waiting(Waiting::Replacement));
     assert_eq!(failure(&mut lab, lost, Command::CheckReady), Some(not_ready));
+}
+
+#[test]
+pub(crate) fn a_restored_cluster_waits_for_all_initial_members() {
+    let mut lab = TextLab::new();
+    restore(&mut lab, ALL[0]);
+    restore(&mut lab, ALL[1]);
+    let failure = failure(&mut lab, ALL[0], Command::Write("a".into()));
+    let waits = matches!(failure, Some(Failure::Waiting(Waiting::InitialMember { node: NodeId(3), .. })));
+    assert!(waits, "{failure:?}");
+
+    restore(&mut lab, ALL[2]);
+    let tag = lab.submit(ALL[0], Command::Write("a".into()));
+    assert!(matches!(outcome(&mut lab, tag), Event::Applied { reply: 6, .. }));
+}
+
+#[test]
+pub(crate) fn a_replacement_and_an_addition_reject_a_restored_wal() {
+    let (mut lab, leader, follower) = running();
+    let before = members_index(&lab, leader);
+    restore(&mut lab, follower);
+    restore(&mut lab, LEARNER);
+    lab.run(SECOND);
+
+    let addition = Command::Change(Change { add: vec![(LEARNER, "new".into())], remove: Vec::new() });
+    for (command, node) in [(replace(follower), follower), (addition, LEARNER)] {
+        assert_eq!(failure(&mut lab, leader, command), Some(Failure::Refused(Refusal::Restored { node })));
+    }
+    assert_eq!(members_index(&lab, leader), before);
+
+    restart_empty(&mut lab, follower);
+    assert_eq!(failure(&mut lab, leader, replace(follower)), None);
+    assert_is_repaired(&lab, follower);
 }

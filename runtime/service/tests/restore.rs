@@ -4,8 +4,10 @@
 use std::{fs, net::TcpListener, path::Path};
 
 use quorate_service::{
-    Backup, BackupError, Config, Error, Node, Request, Response, Session, Sessions, StartError, block_on,
+    Backup, BackupError, Config, Error, Node, Request, Response, Session, Sessions, StartError, Waiting,
+    block_on,
 };
+use quorate_sim::harness::eventually;
 
 use crate::{
     common::{RESTORE_MARKER, cluster, stop_all},
@@ -187,13 +189,12 @@ fn only_the_owner_can_read_the_directories_of_a_restore() {
     }
 }
 
-fn has_rejected_a_message(node: &Counters) -> bool {
-    let metrics = block_on(node.metrics()).unwrap();
-    metrics.lines().any(|line| line.contains("other_folder") && !line.ends_with(" 0"))
+fn wait_for(node: &Counters, is_expected: impl Fn(Waiting) -> bool) {
+    eventually("the reason", || block_on(node.status()).unwrap().waits_for.filter(|it| is_expected(*it)));
 }
 
 #[test]
-fn a_node_of_a_first_restore_does_not_stop_those_of_a_second_one() {
+fn a_restored_cluster_needs_all_its_nodes_and_none_of_an_earlier_restore() {
     let folder = tempfile::tempdir().unwrap();
     let backup = backup_of_twelve(folder.path());
     let configs = cluster(folder.path(), 3);
@@ -202,23 +203,22 @@ fn a_node_of_a_first_restore_does_not_stop_those_of_a_second_one() {
         restore(&backup, &configs[nth])
     };
 
-    let first: Vec<_> = configs.iter().map(|config| restore(&backup, config)).collect();
+    let mut first = vec![restore(&backup, &configs[0]), restore(&backup, &configs[1])];
+    wait_for(&first[0], |waiting| matches!(waiting, Waiting::InitialMember { node, .. } if node.0 == 3));
+    first.push(restore(&backup, &configs[2]));
     for node in &first {
         block_on(open_session(node).write(1)).unwrap();
-        block_on(node.read(|_| ())).unwrap();
     }
     stop_all(&first);
 
-    // After this restart, the leftover node's incarnation is higher than that of its successor.
     let leftover = start_node(configs[2].clone(), counter()).unwrap();
-
     let second = [restore_again(0), restore_again(1)];
-    assert!((0..100_000).any(|_| sum(&second[0]) == Ok(12) && second.iter().all(has_rejected_a_message)));
-    assert_eq!(block_on(open_session(&second[1]).write(100)), Ok(112));
-    assert_eq!(block_on(leftover.read_stale(|counter| counter.state().0 < 100)), Ok(true));
+    for node in &second {
+        wait_for(node, |waiting| matches!(waiting, Waiting::Restored { node, .. } if node.0 == 3));
+    }
     block_on(leftover.stop()).unwrap();
 
     let successor = restore_again(2);
-    assert_eq!(sum(&successor), Ok(112));
+    assert_eq!(eventually("a read", || sum(&successor).ok()), 12);
     stop_all(second.iter().chain([&successor]));
 }

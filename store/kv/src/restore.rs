@@ -9,7 +9,7 @@ use bytes::Bytes;
 use quorate_host::begin_from;
 use quorate_journal::{Folder, FolderError, Journal, Limits, OpenError, ReadOnlyFolder, RunError, restore};
 use quorate_machine::{NodeId, Seed, Ticket, Time};
-use quorate_raft::{Builder, Index, LogId, RaftNode, RecoverError, Term};
+use quorate_raft::{Builder, Index, LogId, RaftNode, Record, RecoverError, Term};
 use quorate_replica::checks::first_records;
 use quorate_wire::Postcard;
 use thiserror::Error;
@@ -49,7 +49,7 @@ pub enum RestoreError {
 /// Writes a dump into the empty or missing data directory of an initial member. This blocks.
 ///
 /// Do that for each initial member, with the same dump, and then [start](crate::Node::start) them. They need no
-/// [`new_cluster`](crate::Node::new_cluster). Nodes with different dumps reject each other.
+/// [`new_cluster`](crate::Node::new_cluster). The cluster serves once all of them run with the same dump.
 ///
 /// After an error or a crash, repeat the call. It succeeds again until the node has taken part in its cluster.
 ///
@@ -73,8 +73,8 @@ pub fn restore(dump: &Dump, config: &NodeConfig) -> Result<(), RestoreError> {
 
     let folder = Arc::new(Folder::open_for(&config.data, config.identity.clone(), &members)?);
     restore::check_begun(&folder)?;
-    begin_from(&folder, &members, parts.iter().map(|part| &part[..]))?;
-    write_snapshot(&folder, config, parts)?;
+    let backup = begin_from(&folder, &members, parts.iter().map(|part| &part[..]))?;
+    write_records(&folder, config, first_records(raft, FIRST, parts, backup, &Seed::random()))?;
     Ok(restore::finish(&folder)?)
 }
 
@@ -98,7 +98,11 @@ fn is_restored(config: &NodeConfig, members: &BTreeSet<NodeId>, parts: &[Bytes])
         && image.snapshot.is_some_and(|snapshot| snapshot.parts() == parts)
 }
 
-fn write_snapshot(folder: &Arc<Folder>, config: &NodeConfig, parts: Vec<Bytes>) -> Result<(), RestoreError> {
+fn write_records(
+    folder: &Arc<Folder>,
+    config: &NodeConfig,
+    records: Vec<Record>,
+) -> Result<(), RestoreError> {
     let raft = &config.core.raft;
     let mut limits = Limits::default();
     limits.record_bytes_max = config.host.record_bytes_max;
@@ -106,7 +110,7 @@ fn write_snapshot(folder: &Arc<Folder>, config: &NodeConfig, parts: Vec<Bytes>) 
     let recover = |image| Builder::from(raft.clone()).start(image, Seed::random(), Time::ZERO);
     let (_, mut journal, _) =
         Journal::open::<RaftNode, Postcard>(Arc::clone(folder), limits, recover, |_| {})?;
-    for (record, ticket) in first_records(raft, FIRST, parts, &Seed::random()).into_iter().zip(1..) {
+    for (record, ticket) in records.into_iter().zip(1..) {
         journal.persist::<_, Postcard>(Some(Ticket(ticket)), record)?;
     }
     Ok(journal.finish()?)

@@ -78,7 +78,7 @@ fn restore(
 
     let next = NodeId(id.0 + 1);
     let config = Config::new(quorate_raft::Config::new(next, Voters::majority([next])?));
-    for record in import.finish(&config, &owner(next), Seed::from_parts(rng.draw(), 0))? {
+    for record in import.finish(&config, &owner(next), 0, Seed::from_parts(rng.draw(), 0))? {
         Node::absorb(&mut new_wal, record)?;
     }
     Ok((export.last, restored, new_wal))

@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, path::Path, sync::Arc};
 use quorate_host::begin_from;
 use quorate_journal::{Folder, Journal, Limits, ReadOnlyFolder, restore};
 use quorate_machine::{NodeId, Seed, Ticket, Time};
-use quorate_raft::{Builder, Image, Index, LogId, RaftNode, Record, Term};
+use quorate_raft::{Builder, Identity, Image, Index, LogId, RaftNode, Record, Term};
 use quorate_replica::checks::first_records;
 use quorate_wire::Postcard;
 
@@ -45,8 +45,9 @@ impl Backup {
 
         let folder = Arc::new(Folder::open_for(&config.data, identity, &founders)?);
         restore::check_begun(&folder)?;
-        begin_from(&folder, &founders, self.parts.iter().map(|part| &part[..]))?;
-        write_records(&folder, config, first_records(raft, FIRST, self.parts.clone(), &Seed::random()))?;
+        let backup = begin_from(&folder, &founders, self.parts.iter().map(|part| &part[..]))?;
+        let records = first_records(raft, FIRST, self.parts.clone(), backup, &Seed::random());
+        write_records(&folder, config, records)?;
         Ok(restore::finish(&folder)?)
     }
 
@@ -68,9 +69,9 @@ pub(crate) fn write_records(
     config: &Config,
     records: impl IntoIterator<Item = Record>,
 ) -> Result<(), BackupError> {
-    let mut has_identity = false;
+    let mut earlier = None;
     let recover = |image: Image| {
-        has_identity = image.identity.is_some();
+        earlier.clone_from(&image.identity);
         Builder::from(config.replica.raft.clone()).start(image, Seed::random(), Time::ZERO)
     };
     let mut limits = Limits::default();
@@ -78,9 +79,13 @@ pub(crate) fn write_records(
     let (_, mut journal, _) =
         Journal::open::<RaftNode, Postcard>(Arc::clone(folder), limits, recover, |_| {})?;
 
-    // The identity of an interrupted attempt stays, because a log has only one.
-    let is_needed = |record: &Record| !has_identity || !matches!(record, Record::Identity(_));
-    for (record, ticket) in records.into_iter().filter(is_needed).zip(1..) {
+    for (mut record, ticket) in records.into_iter().zip(1..) {
+        // A log keeps the id from an interrupted attempt, but this attempt may have another backup.
+        if let Record::Identity(identity) = &mut record
+            && let Some(earlier) = &earlier
+        {
+            *identity = Identity { cluster: identity.cluster, ..earlier.clone() };
+        }
         journal.persist::<_, Postcard>(Some(Ticket(ticket)), record)?;
     }
     Ok(journal.finish()?)

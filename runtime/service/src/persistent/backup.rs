@@ -286,7 +286,7 @@ impl<R: Read> BackupReader<R> {
         if has_trailing_bytes {
             return Err(BackupError::Damaged);
         }
-        import.finish(config, owner, Seed::random()).map_err(failed)
+        import.finish(config, owner, self.id, Seed::random()).map_err(failed)
     }
 
     fn next_frame(&mut self) -> Result<Bytes, BackupError> {

@@ -202,7 +202,7 @@ impl<'a> FirstStart<'a> {
         folder.write_text(DATABASE, &text).map_err(|error| unwritable(self.config, error))
     }
 
-    /// Initial members reject each other unless the `origin` of their first state is the same.
+    /// An `origin` tells the host that the cluster begins with data.
     fn begin_log(
         &self,
         folder: &Arc<Folder>,

@@ -22,6 +22,8 @@ impl Waiting {
             Reason::NewCluster => "new_cluster",
             Reason::InitialMember { .. } => "initial_member",
             Reason::OtherList { .. } => "other_list",
+            Reason::OtherBackup { .. } => "other_dump",
+            Reason::Restored { .. } => "restored",
             Reason::Interrupted { .. } => "interrupted",
             Reason::Addition => "addition",
             Reason::Replacement => "replacement",
@@ -44,6 +46,18 @@ impl fmt::Display for Waiting {
             Reason::OtherList { node, .. } => write!(
                 f,
                 "node {} lists other initial members than this node: restart them with the same --peer options",
+                node.0
+            ),
+            Reason::OtherBackup { node, .. } => write!(
+                f,
+                "node {} and this node were not restored from the same dump, which all initial members need: stop the one \
+                 that lacks the right dump, empty its data directory, and start it with --restore",
+                node.0
+            ),
+            Reason::Restored { node, .. } => write!(
+                f,
+                "this node was restored from a dump, but node {} belongs to an existing cluster. To join that cluster, \
+                 empty this node's data directory, and start it without --restore. To replace that cluster, stop all its nodes",
                 node.0
             ),
             Reason::Interrupted { node, .. } => write!(

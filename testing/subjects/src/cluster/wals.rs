@@ -4,7 +4,8 @@
 //!
 //! Each node has two directories, and so two nodes of the simulation: with `count` ids, n1 and n(1 + `count`) both run as
 //! node 1. A wrong path is a time in which only the second one is up. If both are up, they share the node's messages.
-//! The highest id is no initial member, and joins.
+//! The highest id is no initial member, and joins. Some clusters are restored from a backup, and any of their directories
+//! but the first may then be empty, or hold the same backup or another one.
 
 use core::{ops::Range, time::Duration};
 
@@ -50,6 +51,8 @@ struct Scene {
     is_upgraded: bool,
     /// The ids whose second directory is the one that runs in the end, as bits.
     ends_on_second: u64,
+    /// Whether the first WAL of node 1 holds a backup, in place of getting `NewCluster`. Each list has node 1 then, too.
+    is_restored: bool,
 }
 
 impl Scene {
@@ -66,7 +69,9 @@ impl Scene {
                 ends_on_second |= 1 << id;
             }
         }
-        Self { count, all_request, is_upgraded, ends_on_second }
+
+        let is_restored = super::RESTORED_IMAGE.is_some() && !is_upgraded && rng.below(3) == 0;
+        Self { count, all_request, is_upgraded, ends_on_second, is_restored }
     }
 
     fn ids(self) -> impl Iterator<Item = NodeId> {
@@ -100,6 +105,17 @@ impl Scene {
         self.is_upgraded && node.0 < self.count
     }
 
+    /// The backup that a directory holds at first. Most initial members have the right one, which is 1.
+    fn backup_of(self, node: NodeId, rng: &mut Rng) -> Option<u64> {
+        if !self.is_restored || node == self.second_of(NodeId(1)) {
+            return None;
+        }
+        if node == NodeId(1) || (node.0 < self.count && rng.below(6) > 0) {
+            return Some(1);
+        }
+        Some(rng.below(4)).filter(|backup| (1..=2).contains(backup))
+    }
+
     fn may_wipe(self, node: NodeId) -> bool {
         !self.all_request || node != NodeId(1)
     }
@@ -125,7 +141,7 @@ impl App<Log> for Operator {
         self.started_at = answers.now();
 
         let is_first_wal = answers.node() == NodeId(1) && self.service.disks_lost == 0;
-        if self.scene.all_request || is_first_wal {
+        if self.scene.all_request || (is_first_wal && !self.scene.is_restored) {
             let delay = answers.rng().span(Duration::ZERO..ELECTION_TIMEOUT);
             answers.submit_after(delay, Command::NewCluster);
         }
@@ -186,7 +202,7 @@ impl Subject for Cluster {
             0 => scene.ids().collect(),
             1 if id != NodeId(1) => vec![NodeId(1), id],
             2 => vec![NodeId(1)],
-            3 if !scene.all_request => vec![NodeId(2)],
+            3 if !scene.all_request && !scene.is_restored => vec![NodeId(2)],
             _ => scene.initial(),
         };
         super::setup(id, &list, plan, app.service.durable())
@@ -204,7 +220,14 @@ impl Subject for Cluster {
     }
 
     fn first_image(&self, node: NodeId, plan: &Plan) -> Image {
-        if Scene::of(plan).begins_upgraded(node) { image_with_id_zero() } else { Image::default() }
+        let scene = Scene::of(plan);
+        let mut rng = Rng::new(plan.seed).fork(streams::WALS).fork(node.0).fork(0);
+        if let Some(backup) = scene.backup_of(node, &mut rng)
+            && let Some(restored_image) = super::RESTORED_IMAGE
+        {
+            return restored_image(scene.id_of(node), backup, &Seed::from_parts(rng.draw(), 0));
+        }
+        if scene.begins_upgraded(node) { image_with_id_zero() } else { Image::default() }
     }
 
     fn id_of(&self, node: NodeId, plan: &Plan) -> NodeId {
@@ -279,7 +302,7 @@ impl Subject for Cluster {
         }
 
         let Some(admitted) = up.iter().find(|log| log.identity().stage == Stage::Admitted) else {
-            let is_requested = up.iter().any(|log| log.identity().stage >= Stage::Requested);
+            let is_requested = up.iter().any(|log| log.identity().stage != Stage::Empty);
             if is_requested && !up[..up.len() - 1].iter().any(is_stuck) && !up.iter().copied().any(is_misled)
             {
                 return Err(format!("the first start does not complete: {:?}", identities(&up)));
@@ -299,7 +322,8 @@ impl Subject for Cluster {
         let Some(leader) = leaders.max_by_key(|log| log.status().committed) else {
             return Err(format!("no leader: {:?}", identities(&up)));
         };
-        for log in &up {
+        // Only an operator can empty a restored WAL.
+        for log in up.iter().filter(|log| log.identity().stage != Stage::Restored) {
             let own = log.identity().own;
             if !is_settled_member(leader, own) || log.status().delivered != leader.status().last.index {
                 return Err(format!(
@@ -313,7 +337,7 @@ impl Subject for Cluster {
     }
 
     fn marks(&self) -> &'static [&'static str] {
-        MARKS
+        if super::RESTORED_IMAGE.is_some() { MARKS } else { &MARKS[RESTORE_MARKS..] }
     }
 
     fn mark(&self, view: &View<'_, Self>, step: &Step<'_, Self>, marks: &mut Marks) {
@@ -325,6 +349,8 @@ impl Subject for Cluster {
         match log.waiting() {
             Some(Waiting::Interrupted { .. }) => marks.hit("a WAL changes during the first start"),
             Some(Waiting::OtherList { .. }) => marks.hit("initial members have different lists"),
+            Some(Waiting::OtherBackup { .. }) => marks.hit("initial members have different backups"),
+            Some(Waiting::Restored { .. }) => marks.hit("a restored WAL meets a cluster"),
             Some(Waiting::LostMajority) => marks.hit("a majority is lost"),
             Some(Waiting::Replacement) if own.node.0 == scene.count => {
                 marks.hit("a node that has joined loses its WAL");
@@ -342,6 +368,9 @@ impl Subject for Cluster {
         {
             marks.hit("a cluster with the id zero replaces a WAL");
         }
+        if scene.is_restored && log.identity().stage == Stage::Admitted && log.identity().initial.is_empty() {
+            marks.hit("an empty WAL joins a restored cluster");
+        }
         if step.kind == StepKind::Started && log.identity().stage == Stage::Pledged {
             marks.hit("a node restarts between its pledge and its admission");
         }
@@ -349,8 +378,14 @@ impl Subject for Cluster {
     }
 }
 
+/// How many of the first marks need a restore.
+const RESTORE_MARKS: usize = 3;
+
 /// The protocol's `mark` hits the last three.
 const MARKS: &[&str] = &[
+    "initial members have different backups",
+    "a restored WAL meets a cluster",
+    "an empty WAL joins a restored cluster",
     "a WAL changes during the first start",
     "initial members have different lists",
     "a majority is lost",
@@ -369,7 +404,10 @@ fn identities<'a>(logs: &[&'a Log]) -> Vec<&'a Identity> {
 
 /// Whether the node names an obstacle that only an operator can remove.
 fn is_misled(log: &Log) -> bool {
-    matches!(log.waiting(), Some(Waiting::OtherList { .. } | Waiting::Interrupted { .. }))
+    matches!(
+        log.waiting(),
+        Some(Waiting::OtherList { .. } | Waiting::OtherBackup { .. } | Waiting::Interrupted { .. })
+    )
 }
 
 /// A plan for two, three or five initial members, and one node that joins.

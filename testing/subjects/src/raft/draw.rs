@@ -133,7 +133,8 @@ pub fn hello(g: &mut Gen, scene: Scene) -> Message {
 }
 
 fn stage(g: &mut Gen) -> Stage {
-    *g.choose(&[Stage::Empty, Stage::Requested, Stage::Pledged, Stage::Admitted]).expect("four stages")
+    *g.choose(&[Stage::Empty, Stage::Requested, Stage::Pledged, Stage::Admitted, Stage::Restored])
+        .expect("five stages")
 }
 
 fn body(g: &mut Gen, scene: Scene) -> Body {

@@ -3,11 +3,11 @@
 #[path = "../cluster/wals.rs"]
 mod common;
 
-use quorate_machine::{Effect, EffectOf, NodeId, Rng};
+use quorate_machine::{Durable as _, Effect, EffectOf, NodeId, Rng, Seed};
 use quorate_quorum::Voters;
 use quorate_raft::{
-    Body, Builder as Setup, Change, Command, Config, Event, Identity, Image, Index, Message, Peer,
-    RaftNode as Log, Role, Stage, Waiting, WalId,
+    Body, Builder as Setup, Change, Chunk, Command, Config, Event, Identity, Image, Index, LogId, Message,
+    Peer, RaftNode as Log, Record, Role, Stage, Term, Waiting, WalId,
 };
 use quorate_sim::{Invariant, Marks, Plan};
 
@@ -35,6 +35,31 @@ fn setup(id: NodeId, list: &[NodeId], plan: &Plan, applied: Index) -> Setup {
 
 fn image_with_id_zero() -> Image {
     Image { incarnation: 1, ..Image::default() }
+}
+
+const RESTORED_IMAGE: Option<fn(NodeId, u64, &Seed) -> Image> = Some(restored_image);
+
+/// The disk of a node that is restored from a backup. The register has its initial value only in backup 1.
+pub fn restored_image(id: NodeId, backup: u64, seed: &Seed) -> Image {
+    let last = LogId { term: Term(1), index: Index(1) };
+    let state = [(backup - 1) << 32, last.index.0, 0];
+
+    let mut records = vec![Record::Identity(Identity::restored(id, backup, seed))];
+    records.push(Record::Vote { term: last.term, vote: None });
+    for (part, field) in (0..).zip(state) {
+        records.push(Record::Part {
+            last,
+            part,
+            bytes: Chunk::from_stored(field.to_be_bytes().to_vec().into()),
+        });
+    }
+    records.push(Record::Snapshot { last, parts: 3, base: last, keep: false });
+
+    let mut image = Image::default();
+    for record in records {
+        Log::absorb(&mut image, record).expect("the records fit");
+    }
+    image
 }
 
 fn invariants() -> Vec<Box<dyn Invariant<Cluster>>> {
