@@ -12,7 +12,7 @@
 //! | `timeout.rs` | how long commands wait for their outcome |
 
 pub(crate) mod forward;
-mod lease;
+pub(crate) mod lease;
 pub(crate) mod propose;
 pub(crate) mod read_index;
 pub(crate) mod reads;

@@ -82,7 +82,7 @@ pub enum Refusal {
         leader: Option<NodeId>,
     },
     /// The campaign was rejected because this node has received a leader's message within an election
-    /// timeout. With lease reads, a node assumes so after each start.
+    /// timeout. A node that uses leases, or has until its restart, assumes so after its start.
     #[error("a leader may still be alive; transfer its leadership instead")]
     LeaderMayBeAlive,
     /// Only a voter can be asked to lead, and only an initial member to create a cluster.

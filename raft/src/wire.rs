@@ -4,6 +4,9 @@
 //! [`Body::Nudge`] as reserved values of the earlier ones, except for [`Body::Hello`]. Both releases read both forms.
 //!
 //! A node cannot decode a kind that it does not know, so the reader of a new kind must be released before its writer.
+//! Until then, [`Body::Promised`] is written as the response to a batch that no node has forwarded, which 0.2.0 ignores.
+
+use core::time::Duration;
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
@@ -15,6 +18,8 @@ use crate::{
 
 /// No node has this incarnation.
 const NO_INCARNATION: u64 = u64::MAX;
+/// Nor this one, which marks [`Body::Promised`].
+const PROMISED: u64 = u64::MAX - 1;
 /// With `NO_INCARNATION`, the sequence number of [`Body::Removed`].
 const REMOVED: u64 = 2;
 /// No read request has this sequence number.
@@ -32,7 +37,8 @@ struct Encoded<B> {
 impl Serialize for Message {
     #[inline]
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let body = Addressed { envelope: Some(self.envelope), body: &self.body };
+        let reserved = reserved_value_of(&self.body);
+        let body = Addressed { envelope: Some(self.envelope), body: reserved.as_ref().unwrap_or(&self.body) };
         Encoded { term: self.term, body }.serialize(serializer)
     }
 }
@@ -41,11 +47,35 @@ impl<'de> Deserialize<'de> for Message {
     #[inline]
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let Encoded { term, body: Addressed { envelope, body } } = Encoded::deserialize(deserializer)?;
+        let body = promise_of(&body).unwrap_or(body);
         match envelope {
             Some(envelope) => Ok(Self { envelope, term, body }),
             None => Ok(Self { envelope: Envelope::ZERO, term, body: name_of(&body).unwrap_or(body) }),
         }
     }
+}
+
+/// What is written in place of a kind that 0.2.0 cannot decode.
+#[inline]
+fn reserved_value_of(body: &Body) -> Option<Body> {
+    let Body::Promised { round, duration } = *body else { return None };
+    Some(Body::Forwarded { incarnation: PROMISED, sequence: round, first: Some(Index(nanos_of(duration))) })
+}
+
+/// Reads [`Body::Promised`] in either form. It has at most the length that can be written.
+#[expect(clippy::wildcard_enum_match_arm, reason = "no other kind is a promise")]
+#[inline]
+fn promise_of(body: &Body) -> Option<Body> {
+    let (round, nanos) = match *body {
+        Body::Forwarded { incarnation: PROMISED, sequence, first: Some(Index(nanos)) } => (sequence, nanos),
+        Body::Promised { round, duration } => (round, nanos_of(duration)),
+        _ => return None,
+    };
+    Some(Body::Promised { round, duration: Duration::from_nanos(nanos) })
+}
+
+fn nanos_of(duration: Duration) -> u64 {
+    u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX)
 }
 
 /// The kind for which a body without an envelope stands, if it has a reserved value.

@@ -18,9 +18,6 @@ pub(crate) struct Leadership {
     contact_at: Option<Time>,
     /// When bytes of an incomplete message last counted as contact with a leader.
     partial_contact_at: Time,
-    /// With leases, the end of the quiet period after this start, in which the node does not vote: an earlier
-    /// incarnation may have promised that.
-    quiet_until: Time,
     /// The last leader that has reported that it has stepped down. It never leads again in that term.
     stepped_down: Option<Tenure>,
 }
@@ -33,14 +30,8 @@ pub(crate) struct Tenure {
 }
 
 impl Leadership {
-    pub(crate) const fn new(quiet_until: Time) -> Self {
-        Self {
-            leader: None,
-            contact_at: None,
-            partial_contact_at: Time::ZERO,
-            quiet_until,
-            stepped_down: None,
-        }
+    pub(crate) const fn new() -> Self {
+        Self { leader: None, contact_at: None, partial_contact_at: Time::ZERO, stepped_down: None }
     }
 
     pub(crate) const fn leader(&self) -> Option<Peer> {
@@ -84,9 +75,5 @@ impl Leadership {
 
     pub(crate) const fn stepped_down(&self) -> Option<Tenure> {
         self.stepped_down
-    }
-
-    pub(crate) const fn quiet_until(&self) -> Time {
-        self.quiet_until
     }
 }

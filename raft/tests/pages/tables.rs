@@ -7,6 +7,7 @@ struct Tables {
     identity: Option<Identity>,
     incarnation: u64,
     hard_state: (Term, Option<NodeId>),
+    promise: std::time::Duration,
     committed: Index,
     base: LogId,
     entries: std::collections::BTreeMap<u64, Entry>,
@@ -21,6 +22,7 @@ impl Tables {
             Record::Identity(identity) => self.identity = Some(identity),
             Record::Incarnation(incarnation) => self.incarnation = incarnation,
             Record::Vote { term, vote } => self.hard_state = (term, vote),
+            Record::Promise(promise) => self.promise = promise,
             Record::Append { first, entries, committed } => {
                 self.entries.split_off(&first.0);
                 self.entries.extend((first.0..).zip(entries.iter().cloned()));
@@ -39,10 +41,21 @@ impl Tables {
     }
 
     fn into_image(self) -> Image {
-        let Self { identity, incarnation, hard_state: (term, vote), committed, base, .. } = self;
+        let Self { identity, incarnation, hard_state: (term, vote), promise, committed, base, .. } = self;
         let entries = self.entries.into_values().collect();
         let snapshot = self.snapshot.map(|(last, chunks)| Snapshot::new(last, chunks));
-        Image { identity, incarnation, term, vote, base, entries, committed, snapshot, partial: None }
+        Image {
+            identity,
+            incarnation,
+            term,
+            vote,
+            promise,
+            base,
+            entries,
+            committed,
+            snapshot,
+            partial: None,
+        }
     }
 }
 

@@ -66,11 +66,15 @@ pub struct Description {
 pub fn check(settings: &Settings, bytes: &[u8]) -> Option<&'static str> {
     let protocol = settings.protocol;
     let description = current::describe(protocol, bytes);
-    assert_eq!(
-        description,
-        released::describe(protocol, bytes),
-        "the release decodes this message differently"
-    );
+    let by_release = released::describe(protocol, bytes);
+
+    // The release lacks this kind. It must see the response to a batch that it has not forwarded.
+    if protocol != Protocol::Paxos && description.body.starts_with("Promised") {
+        let ignored = format!("Forwarded {{ incarnation: {},", u64::MAX - 1);
+        assert!(by_release.body.starts_with(&ignored), "the release decodes a promise as {by_release:?}");
+        return None;
+    }
+    assert_eq!(description, by_release, "the release decodes this message differently");
 
     let kinds = if protocol == Protocol::Paxos { PAXOS_KINDS } else { RAFT_KINDS };
     let name = description.body.split([' ', '(']).next().unwrap();

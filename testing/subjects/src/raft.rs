@@ -173,7 +173,7 @@ impl Protocol for Cluster {
     }
 
     fn protocol_invariants(&self) -> Vec<Box<dyn Invariant<Self>>> {
-        let settings = |plan: &Plan| Settings { voters: plan.nodes.into(), leases: None };
+        let settings = |plan: &Plan| Settings { voters: plan.nodes.into() };
         let spec = vec![raft_spec::invariant::<Self>(settings, |raft| raft, |event| Report::of(event))];
         [spec, invariants::all(), elections::all(), reads::all(), timing::all()]
             .into_iter()
@@ -201,7 +201,8 @@ pub(crate) fn are_equivalent(checkpoint: &Image, records: &Image) -> bool {
     let has_same_vote = checkpoint.identity == records.identity
         && checkpoint.incarnation == records.incarnation
         && checkpoint.term == records.term
-        && checkpoint.vote == records.vote;
+        && checkpoint.vote == records.vote
+        && checkpoint.promise == records.promise;
 
     let compacted = checkpoint.base.index.distance_from(records.base.index);
     let remaining = records.entries.iter().skip(usize::try_from(compacted).unwrap_or(usize::MAX));

@@ -8,6 +8,8 @@ pub(crate) const LIMITS: u64 = 0x636f_6e66;
 pub(crate) const SHORT_LOG: u64 = 0x7368_6f72;
 /// Whether Raft uses leases.
 pub(crate) const LEASES: u64 = 0x6c65_6173;
+/// Whether the settings of leases differ between nodes and starts, and those of one start.
+pub(crate) const LEASE_SETTINGS: u64 = 0x7661_7279;
 /// The contacts of a joining Paxos node.
 pub(crate) const CONTACTS: u64 = 0x636f_6e74;
 /// The settings of a cluster in the endurance tests.

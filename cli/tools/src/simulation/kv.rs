@@ -114,7 +114,7 @@ impl Subject for Kv {
     }
 
     fn invariants(&self) -> Vec<Box<dyn Invariant<Self>>> {
-        let settings = |plan: &Plan| Settings { voters: plan.nodes.into(), leases: None };
+        let settings = |plan: &Plan| Settings { voters: plan.nodes.into() };
         vec![
             raft_spec::invariant::<Self>(settings, Core::raft, |_| None),
             Box::new(OncePerCommand),

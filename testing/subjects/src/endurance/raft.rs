@@ -66,11 +66,7 @@ impl Log for RaftNode {
     }
 
     fn rules() -> Vec<Box<dyn Invariant<Cluster<Self>>>> {
-        let settings = |plan: &Plan| {
-            let defaults = Config::new(JOINING, Voters::majority([JOINING]).expect("one id"));
-            let leases = uses_leases(&Settings::of(NodeId(1), plan)).then_some(defaults.election_timeout);
-            raft_spec::Settings { voters: 3, leases }
-        };
+        let settings = |_: &Plan| raft_spec::Settings { voters: 3 };
         vec![raft_spec::invariant::<Cluster<Self>>(settings, |server| &server.log, |event| Report::of(event))]
     }
 }

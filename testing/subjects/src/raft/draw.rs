@@ -1,5 +1,7 @@
 //! Random messages, records and commands that are related to a machine's state.
 
+use core::time::Duration;
+
 use quickcheck::{Arbitrary, Gen};
 use quorate_machine::NodeId;
 use quorate_quorum::Voters;
@@ -185,20 +187,26 @@ fn body(g: &mut Gen, scene: Scene) -> Body {
 
 fn rare_body(g: &mut Gen, scene: Scene, round: u64) -> Body {
     let (incarnation, sequence) = request_id(g);
-    match below(g, 7) {
+    match below(g, 8) {
         0 => Body::SteppedDown,
         1 => Body::TimeoutNow,
         2 => Body::NotAppended { incarnation, batches: Batches::One(sequence) },
         3 => Body::NotAppended { incarnation, batches: Batches::After(sequence) },
         4 => Body::Removed { at: scene.index(g) },
         5 => Body::MissingRange { after: Index(counter(g, scene.committed)), upto: scene.index(g) },
+        6 => Body::Promised { round, duration: promise(g) },
         _ => Body::RejectedWithRanges { prev: scene.index(g), hint: scene.id(g), round },
     }
 }
 
+fn promise(g: &mut Gen) -> Duration {
+    Duration::from_nanos(near(g, 300_000_000))
+}
+
 /// A record of any kind.
 pub fn record(g: &mut Gen, scene: Scene) -> Record {
-    match below(g, 6) {
+    match below(g, 7) {
+        6 => Record::Promise(promise(g)),
         5 => {
             let peer = |g: &mut Gen| Peer { node: some_node(g, 5), wal: WalId(near(g, scene.envelope.to.0)) };
             let initial = (0..below(g, 4)).map(|_| peer(g)).collect();

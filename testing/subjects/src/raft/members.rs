@@ -14,18 +14,17 @@ mod marks;
 #[path = "reads.rs"]
 mod reads;
 
+use core::time::Duration;
+
 use quorate_machine::{NodeId, Rng};
 use quorate_quorum::Voters;
-use quorate_raft::{Command, Config, Event, Image, Index, RaftNode};
+use quorate_raft::{Builder, Command, Config, Event, Image, Index, RaftNode};
 use quorate_sim::{Invariant, Plan, View};
 
 pub use self::cluster::Service;
 use self::cluster::{Protocol, adaptive::Stage};
 use super::cluster::Protocol as _;
-use crate::{
-    plans::ELECTION_TIMEOUT,
-    raft_spec::{self, Report, Settings},
-};
+use crate::raft_spec::{self, Report, Settings};
 
 /// The interface of the replicated log, for the files that several clusters share.
 mod api {
@@ -128,6 +127,14 @@ impl Protocol for Cluster {
         seed.is_multiple_of(3)
     }
 
+    fn vary_settings(builder: Builder, plan: &Plan, seed: u64) -> Builder {
+        leases::vary_settings(builder, plan, seed)
+    }
+
+    fn election_timeout_max(plan: &Plan) -> Duration {
+        leases::election_timeout_max(plan)
+    }
+
     fn are_equivalent(&self, checkpoint: &Image, records: &Image) -> bool {
         super::are_equivalent(checkpoint, records)
     }
@@ -146,10 +153,7 @@ impl Protocol for Cluster {
     }
 
     fn protocol_invariants(&self) -> Vec<Box<dyn Invariant<Self>>> {
-        let settings = |plan: &Plan| Settings {
-            voters: INITIAL_MEMBERS.min(plan.nodes.into()),
-            leases: leases::are_used(plan).then_some(ELECTION_TIMEOUT),
-        };
+        let settings = |plan: &Plan| Settings { voters: INITIAL_MEMBERS.min(plan.nodes.into()) };
         let spec = vec![raft_spec::invariant::<Self>(settings, |member| member, |event| Report::of(event))];
 
         let rules = [
@@ -213,7 +217,7 @@ impl Protocol for Cluster {
     }
 
     fn messages_per_heartbeat(&self) -> Option<u32> {
-        Some(super::MESSAGES_PER_HEARTBEAT)
+        Some(super::MESSAGES_PER_HEARTBEAT + 1) // the promise for a lease
     }
 
     fn uncommitted_bytes(&self, member: &RaftNode, plan: &Plan) -> Option<(usize, usize)> {

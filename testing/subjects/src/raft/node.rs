@@ -151,10 +151,7 @@ impl Subject for Cluster {
     fn invariants(&self) -> Vec<Box<dyn Invariant<Self>>> {
         let mut states: LiteMap<Index, Vec<u8>> = LiteMap::new();
         let mut memberships: LiteMap<Index, Members> = LiteMap::new();
-        let settings = |plan: &Plan| Settings {
-            voters: plan.nodes.min(3).into(),
-            leases: leases::are_used(plan).then_some(ELECTION_TIMEOUT),
-        };
+        let settings = |plan: &Plan| Settings { voters: plan.nodes.min(3).into() };
 
         vec![
             raft_spec::invariant::<Self>(settings, |node| node, |event| Report::of(event)),

@@ -1,5 +1,7 @@
 //! One message and one record of each kind, in the order of their declarations.
 
+use core::time::Duration;
+
 use bytes::Bytes;
 use quorate_machine::NodeId;
 use quorate_raft::{
@@ -50,6 +52,7 @@ pub fn messages() -> impl Iterator<Item = (&'static str, Message)> {
         ("missing range", Body::MissingRange { after: INDEX, upto: LAST.index }),
         ("rejected with ranges", Body::RejectedWithRanges { prev: INDEX, hint: LAST, round: 5 }),
         ("hello", Body::Hello(HELLO)),
+        ("promised", Body::Promised { round: 5, duration: Duration::from_millis(300) }),
     ];
     let plain = bodies
         .into_iter()
@@ -76,6 +79,7 @@ pub fn records() -> impl Iterator<Item = (&'static str, Record)> {
                 initial: vec![OWN],
             }),
         ),
+        ("promise", Record::Promise(Duration::from_millis(300))),
     ];
     records.into_iter()
 }

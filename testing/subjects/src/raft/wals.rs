@@ -12,11 +12,8 @@ use quorate_raft::{
 use quorate_sim::{Invariant, Marks, Plan};
 
 pub use self::common::{Cluster, plan};
-use super::members::{self, Service, adapt_plan, leases};
-use crate::{
-    plans::ELECTION_TIMEOUT,
-    raft_spec::{self, Report, Settings},
-};
+use super::members::{self, Service, adapt_plan};
+use crate::raft_spec::{self, Report, Settings};
 
 /// The subject whose clients only write and read.
 const fn fixed() -> super::Cluster {
@@ -38,10 +35,7 @@ fn image_with_id_zero() -> Image {
 }
 
 fn invariants() -> Vec<Box<dyn Invariant<Cluster>>> {
-    let settings = |plan: &Plan| Settings {
-        voters: u64::from(plan.nodes / 2 - 1),
-        leases: leases::are_used(plan).then_some(ELECTION_TIMEOUT),
-    };
+    let settings = |plan: &Plan| Settings { voters: u64::from(plan.nodes / 2 - 1) };
     vec![raft_spec::invariant::<Cluster>(settings, |raft| raft, |event| Report::of(event))]
 }
 

@@ -43,8 +43,12 @@ impl Spec {
                 rule("a follower's term is on disk before it acknowledges", disk.term >= term)
             }
             // These raise no match index. Their round says that the sender had not voted in a later term, which
-            // stays true. For a lease, a restarted node does not vote for an election timeout.
+            // stays true.
             Body::Rejected { .. } | Body::RejectedWithRanges { .. } | Body::Received { .. } => Ok(()),
+            // A restarted node does not vote for that long, whatever its term and its settings are.
+            Body::Promised { duration, .. } => {
+                rule("a promise is on disk before it is sent", duration <= disk.promise)
+            }
 
             Body::Forward { incarnation, .. } | Body::AskRead { incarnation, .. } => request(incarnation),
             // A position holds only for this term. A read index is a lower bound, whichever entry is committed there.
