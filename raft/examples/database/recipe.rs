@@ -4,7 +4,8 @@
 use std::time::Duration;
 
 use quorate_raft::{
-    Builder, Bytes, Command, Entries, Event, Image, Index, Message, RaftNode, Role, Seed, Stage, Time,
+    Builder, Bytes, ClusterId, Command, Entries, Event, Image, Index, Message, RaftNode, Role, Seed, Stage,
+    Time,
 };
 
 pub(crate) type Result<T> = std::result::Result<T, Box<dyn std::error::Error>>;
@@ -15,6 +16,10 @@ const SILENCE_MAX: Duration = Duration::from_secs(30);
 pub(crate) trait Database {
     type Fetch: Fetch;
 
+    /// The id that was stored with the data, if any. A checkpoint includes it.
+    fn cluster(&self) -> Option<ClusterId>;
+    /// Stores the id in a transaction.
+    fn set_cluster(&mut self, cluster: ClusterId) -> Result<()>;
     /// The index that was stored with the data, or zero if the database is new.
     fn applied(&self) -> Index;
     /// Applies the proposals, which may be none, and stores `applied` in the same transaction.
@@ -76,6 +81,7 @@ impl<D: Database> Replica<D> {
         let raft = builder.start(image, seed, now)?;
 
         let replica = Self { database, fetch: None, needed: Index::ZERO, growth_max, compact_at_bytes: None };
+        replica.check_cluster(&raft)?;
         replica.require(raft.status().snapshot.index)?;
         Ok((replica, raft))
     }
@@ -104,15 +110,25 @@ impl<D: Database> Replica<D> {
             return Ok(false);
         }
 
+        self.require_cluster(message.envelope.cluster)?;
         self.database.sync()?; // Raft is about to discard its log
         Ok(true)
     }
 
     /// Call this for every event, before you act on it yourself. Submit the command that it returns.
     pub(crate) fn handle(&mut self, raft: &RaftNode, now: Time, event: &Event) -> Result<Option<Command>> {
+        self.check_cluster(raft)?;
+
         // A leader's log has every committed entry. This one would skip the writes that it acknowledges.
         if raft.role() == Role::Leader && self.database.applied() > raft.status().last.index {
             return Err("the database is ahead of the leader's log, so it is from another cluster".into());
+        }
+
+        // A database without an id may be from another cluster. It stays unchanged until the log has reached it.
+        if self.database.cluster().is_none()
+            && raft.status().delivered >= self.database.applied().max(Index(1))
+        {
+            self.database.set_cluster(raft.identity().cluster)?;
         }
 
         match event {
@@ -182,6 +198,29 @@ impl<D: Database> Replica<D> {
         self.database.sync()?; // Raft is about to discard its log
         let upto = raft.status().delivered.min(self.database.applied());
         Ok(Some(Command::Compact { upto, state: Bytes::new() }))
+    }
+
+    /// A new WAL learns its cluster later, possibly after its node has fetched a database.
+    fn check_cluster(&self, raft: &RaftNode) -> Result<()> {
+        let identity = raft.identity();
+        if identity.stage >= Stage::Pledged {
+            self.require_cluster(identity.cluster)?;
+        }
+        Ok(())
+    }
+
+    /// With another cluster's database, the node would skip entries that it has never applied.
+    fn require_cluster(&self, cluster: ClusterId) -> Result<()> {
+        if let Some(stored) = self.database.cluster()
+            && stored != cluster
+        {
+            let remedy = "check both paths, or move both aside and replace this node";
+            return Err(format!(
+                "the database belongs to cluster {stored}, but the WAL to {cluster}: {remedy}"
+            )
+            .into());
+        }
+        Ok(())
     }
 
     /// Fails if the database lacks entries that Raft will not deliver again.

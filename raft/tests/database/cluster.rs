@@ -61,7 +61,7 @@ pub(super) struct Node {
     /// `None` while the node is down.
     replica: Option<Replica<Database>>,
     /// The database while the node is down.
-    stored: Database,
+    pub(super) stored: Database,
     transfer: Weak<Cell<Transfer>>,
     /// The latest transfer that has received something.
     staged: Option<Transfer>,
@@ -163,6 +163,7 @@ impl Cluster {
         node.stored = node.replica.take().unwrap().database;
         if self.rng.below(3) > 0 {
             node.stored.state = node.stored.synced;
+            node.stored.cluster = node.stored.synced_cluster;
         }
         self.assert_complete(id);
 
@@ -368,7 +369,11 @@ impl Cluster {
 
         let now = self.lab.now();
         if self.is_up(transfer.source) && are_linked(self.partition, id, transfer.source) {
-            transfer.checkpoint.get_or_insert(self.nodes[&transfer.source].database().state);
+            if transfer.checkpoint.is_none() {
+                let database = self.nodes[&transfer.source].database();
+                transfer.checkpoint = Some(database.state);
+                transfer.cluster = database.cluster;
+            }
             transfer.left = transfer.left.saturating_sub(TICK);
             transfer.advanced_at = now;
             self.nodes.get_mut(&id).unwrap().staged = Some(transfer);

@@ -2,7 +2,7 @@
 
 use std::{cell::Cell, rc::Rc, time::Duration};
 
-use quorate_raft::{Bytes, Index, NodeId, Time};
+use quorate_raft::{Bytes, ClusterId, Index, NodeId, Time};
 
 use super::recipe::{self, FetchState, Result};
 
@@ -38,11 +38,22 @@ pub(super) struct Database {
     pub(super) state: State,
     /// What survives a power failure.
     pub(super) synced: State,
+    pub(super) cluster: Option<ClusterId>,
+    pub(super) synced_cluster: Option<ClusterId>,
     pub(super) defect: Option<Defect>,
 }
 
 impl recipe::Database for Database {
     type Fetch = Fetch;
+
+    fn cluster(&self) -> Option<ClusterId> {
+        self.cluster
+    }
+
+    fn set_cluster(&mut self, cluster: ClusterId) -> Result<()> {
+        self.cluster = Some(cluster);
+        Ok(())
+    }
 
     fn applied(&self) -> Index {
         self.state.applied
@@ -63,6 +74,7 @@ impl recipe::Database for Database {
 
     fn sync(&mut self) -> Result<()> {
         self.synced = self.state;
+        self.synced_cluster = self.cluster;
         Ok(())
     }
 
@@ -73,6 +85,7 @@ impl recipe::Database for Database {
         assert!(checkpoint.applied > self.state.applied, "the database would go back");
 
         self.state = checkpoint;
+        self.cluster = transfer.cluster;
         if self.defect == Some(Defect::LosesLastTransaction) {
             self.state.applied = checkpoint.applied.previous();
         }
@@ -85,6 +98,8 @@ pub(super) struct Transfer {
     pub(super) source: NodeId,
     /// Known once the source has responded.
     pub(super) checkpoint: Option<State>,
+    /// The id in that checkpoint.
+    pub(super) cluster: Option<ClusterId>,
     pub(super) began_at: Time,
     pub(super) advanced_at: Time,
     /// For how much longer the link must work.
@@ -94,7 +109,15 @@ pub(super) struct Transfer {
 
 impl Transfer {
     pub(super) fn new(source: NodeId, now: Time, takes: Duration) -> Self {
-        Self { source, checkpoint: None, began_at: now, advanced_at: now, left: takes, has_failed: false }
+        Self {
+            source,
+            checkpoint: None,
+            cluster: None,
+            began_at: now,
+            advanced_at: now,
+            left: takes,
+            has_failed: false,
+        }
     }
 }
 

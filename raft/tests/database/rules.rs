@@ -3,8 +3,8 @@
 use std::{cell::Cell, rc::Rc, time::Duration};
 
 use quorate_raft::{
-    Body, Builder, Bytes, ClusterId, Entry, Envelope, Event, Index, LogId, Message, NodeId, Payload,
-    RaftNode, Seed, Term, Time, WalId,
+    Body, Builder, Bytes, ClusterId, Entries, Entry, Envelope, Event, Image, Index, LogId, Message, NodeId,
+    Payload, RaftNode, Seed, Term, Time, WalId,
 };
 use quorate_subjects::raft::founded_image;
 
@@ -46,14 +46,12 @@ impl Follower {
     }
 
     fn admits_snapshot_in(&mut self, envelope: Envelope, index: u64) -> bool {
-        let last = LogId { term: Term(1), index: Index(index) };
-        let body = Body::Snapshot { last, part: 0, parts: 2, bytes: Bytes::new(), round: 0 };
         let start_fetch = || {
             let transfer = Rc::new(Cell::new(Transfer::new(LEADER, Time::ZERO, Duration::from_secs(1))));
             self.transfers.push(Rc::clone(&transfer));
             Fetch(transfer)
         };
-        self.replica.admits(&self.raft, &Message { envelope, term: Term(1), body }, start_fetch).unwrap()
+        self.replica.admits(&self.raft, &snapshot(envelope, index), start_fetch).unwrap()
     }
 
     fn complete_fetch(&self, index: u64) {
@@ -67,6 +65,12 @@ impl Follower {
         let event = Event::Committed { first: Index(first), entries: (first..=last).map(entry).collect() };
         self.replica.handle(&self.raft, Time::ZERO, &event).unwrap();
     }
+}
+
+fn snapshot(envelope: Envelope, index: u64) -> Message {
+    let last = LogId { term: Term(1), index: Index(index) };
+    let body = Body::Snapshot { last, part: 0, parts: 2, bytes: Bytes::new(), round: 0 };
+    Message { envelope, term: Term(1), body }
 }
 
 fn proposal(index: u64) -> Bytes {
@@ -135,4 +139,46 @@ fn a_snapshot_for_another_wal_or_cluster_starts_no_fetch() {
         follower.admits_snapshot_in(envelope, 9);
     }
     assert_eq!(follower.transfers.len(), 0);
+}
+
+/// Another cluster has taken over the address of the leader.
+#[test]
+fn a_checkpoint_of_another_cluster_stops_the_node_before_raft_gets_the_snapshot() {
+    let mut follower = Follower::new();
+    assert!(!follower.admits_snapshot(9));
+    follower.complete_fetch(12);
+    let transfer = &follower.transfers[0];
+    transfer.set(Transfer { cluster: Some(ClusterId(1)), ..transfer.get() });
+
+    let message = snapshot(follower.envelope(), 9);
+    let admitted = follower.replica.admits(&follower.raft, &message, || unreachable!());
+    super::assert_stops(admitted, "the database belongs to cluster");
+}
+
+/// A joining node has fetched its database, and has crashed before its WAL recorded the cluster.
+#[test]
+fn the_cluster_of_a_new_wal_is_compared_once_it_is_known() {
+    let follower = Follower::new();
+    let own = follower.raft.identity().cluster;
+    let builder = Builder::new(NodeId(1), [(LEADER, "")]).unwrap();
+    let waiting = builder.clone().start(Image::default(), Seed::from_parts(7, 0), Time::ZERO).unwrap();
+    let image = Image { identity: Some(waiting.identity().clone()), ..Image::default() };
+    let event = Event::Committed { first: Index(1), entries: Entries::default() };
+
+    for cluster in [own, ClusterId(1)] {
+        let database = Database { state: state_at(5), cluster: Some(cluster), ..Database::default() };
+        let started =
+            Replica::start(database, builder.clone(), image.clone(), Seed::from_parts(8, 0), Time::ZERO);
+        let (mut replica, _) = started.unwrap();
+        assert_eq!(replica.handle(&follower.raft, Time::ZERO, &event).is_ok(), cluster == own);
+    }
+}
+
+/// The database may still be returned to its own WAL.
+#[test]
+fn a_database_that_is_ahead_of_the_log_gets_no_cluster_id() {
+    let mut follower = Follower::new();
+    follower.replica.database.state = state_at(5);
+    follower.deliver(1, 2);
+    assert_eq!(follower.replica.database.cluster, None);
 }
