@@ -1,4 +1,4 @@
-//! Raft's WALs with identities and named memberships, and those that 0.1.13 has left in the middle of a rejoin.
+//! Raft's WALs with identities, named memberships and promises, and those that 0.1.13 has left in the middle of a rejoin.
 #![allow(clippy::wildcard_enum_match_arm, reason = "a test matches only the events that it needs")]
 
 use std::time::Duration;
@@ -93,4 +93,18 @@ fn of_two_nodes_in_the_middle_of_a_rejoin_one_catches_up_and_one_is_replaced() {
         lab.run(WAIT);
         assert_eq!(state_after(&mut lab, requesting, "today"), "firstsecondtoday", "{data}");
     }
+}
+
+/// The nodes have run with leases and an election timeout of two seconds, and now have the default settings.
+#[test]
+fn followers_keep_their_stored_promises() {
+    let mut lab = from_checkpoints::<RaftNode>("8321e475/raft-leases.records");
+    for &id in &NODES[..3] {
+        lab.start(id, Builder::new(id, NODES[..3].iter().map(|id| (*id, ""))).unwrap()).unwrap();
+    }
+    lab.run(Duration::from_millis(1_900));
+    assert_eq!(lab.node(NODES[0]).unwrap().leader(), None);
+
+    lab.run(WAIT);
+    assert_eq!(state_after(&mut lab, NODES[0], "second"), "firstsecond");
 }
