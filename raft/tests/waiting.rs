@@ -65,7 +65,7 @@ fn a_wal_that_is_lost_during_the_first_start_interrupts_it() {
     }
 
     let right = wipe(&mut lab, C);
-    let waiting = assert_says(&mut lab, A, &["node 3 and this node", "undo that change"]);
+    let waiting = assert_says(&mut lab, A, &["node 3 and this node", "undo that change", "first stop all"]);
     assert!(matches!(waiting, Waiting::Interrupted { node: C, .. }));
     assert!(matches!(why(&mut lab, C), Some(Waiting::Interrupted { .. })));
 

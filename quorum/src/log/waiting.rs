@@ -65,8 +65,8 @@ impl fmt::Display for Waiting {
             Self::Interrupted { node } => write!(
                 f,
                 "node {} and this node expect different clusters, because a write-ahead log (WAL) or a list of members \
-                 has changed during the first start: undo that change, or, if the cluster has never served, empty the WALs \
-                 of all initial members and create it again",
+                 has changed during the first start: undo that change, or, if the cluster has never served, first stop all \
+                 initial members, then empty their WALs, and create it again",
                 node.0
             ),
             Self::Addition => f.write_str(

@@ -49,8 +49,8 @@ impl fmt::Display for Waiting {
             Reason::Interrupted { node, .. } => write!(
                 f,
                 "node {} and this node expect different clusters, because a data directory or --peer has changed during \
-                 the first start: undo that change, or, if the cluster has never served, empty the directories of all \
-                 initial members and run `quorate init` again",
+                 the first start: undo that change, or, if the cluster has never served, first stop all initial \
+                 members, then empty their directories, start them, and run `quorate init` again",
                 node.0
             ),
             Reason::Addition => write!(
