@@ -132,6 +132,38 @@ pub(crate) fn a_node_does_not_start_from_the_wal_of_another_one() {
 }
 
 #[test]
+pub(crate) fn a_wal_with_the_id_zero_records_its_owner_at_its_next_start() {
+    let mut lab = cluster();
+    start_from(&mut lab, COORDINATOR, Image { starts: 3, ..Image::default() });
+    serve(&mut lab, MOMENT);
+
+    for copy in [disk(&lab, COORDINATOR), checkpoint(&lab, COORDINATOR)] {
+        lab.replace_disk(SPARE, copy.clone());
+        assert_eq!(lab.start(SPARE, Config::new(SPARE)), Err(RecoverError::OtherNode { node: COORDINATOR }));
+
+        start_from(&mut lab, COORDINATOR, copy);
+        serve(&mut lab, MOMENT);
+        assert_eq!(lab.node(COORDINATOR).expect("it runs").wal(), Some(WalId::ZERO));
+    }
+
+    lab.submit(COORDINATOR, begin_with(&[DEBIT, CREDIT]));
+    assert_eq!(
+        outcomes(&serve(&mut lab, LONG)),
+        [(DEBIT, Outcome::Commit), (CREDIT, Outcome::Commit)].into()
+    );
+}
+
+#[test]
+pub(crate) fn the_wal_of_a_shard_records_no_owner() {
+    let mut lab = Lab::<Commit>::new();
+    lab.replace_disk(DEBIT, Image { starts: 1, ..Image::default() });
+    lab.start_with(DEBIT, |image, _, now| Commit::recover_without_wal_id(Config::new(DEBIT), image, now))
+        .expect("its own WAL");
+    lab.run(MOMENT);
+    assert_eq!(disk(&lab, DEBIT), Image { starts: 2, ..Image::default() });
+}
+
+#[test]
 pub(crate) fn a_new_wal_aborts_no_transaction_that_the_lost_one_has_committed() {
     let mut lab = cluster();
     commit_only_the_debit(&mut lab);

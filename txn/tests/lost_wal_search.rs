@@ -7,7 +7,7 @@ use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
-use quorate_machine::{Lab, NodeId, Rng};
+use quorate_machine::{Durable, Lab, NodeId, Rng, Seed, Time};
 use quorate_sim::depth;
 use quorate_txn::commit::{Command, Commit, Config, Event, Image, Message, Outcome, Txn};
 
@@ -99,7 +99,15 @@ impl<'a> Cluster<'a> {
     fn restart(&mut self, id: NodeId) {
         let current = if self.rng.below(2) == 0 { self.disk(id) } else { checkpoint(&self.lab, id) };
         let disk = self.unmounted.remove(&id).unwrap_or(current);
+        self.assert_others_reject(id, &disk);
         self.start_from(id, disk);
+    }
+
+    /// No other node starts from a copy of a WAL that has run. An earlier release may have recorded the first start.
+    fn assert_others_reject(&self, owner: NodeId, disk: &Image) {
+        let other = Config::new(NodeId(owner.0 + 1));
+        let started = Commit::recover(other, disk.clone(), Seed::from_parts(0, 0), Time::ZERO);
+        assert!(disk.starts <= 1 || started.is_err(), "seed {}: the WAL of {owner} has no owner", self.seed);
     }
 
     fn start_with_a_wrong_path(&mut self, id: NodeId) {

@@ -4,8 +4,8 @@ use core::time::Duration;
 
 use quorate_subjects::txn::saga::started_lab;
 use quorate_txn::saga::executor::{
-    Command, Config, Durable, Event, Executor, Image, Key, Lab, NodeId, Plan, Record, RecoverError, Report,
-    Seed, Step,
+    Command, Config, Durable, Event, Executor, Image, Key, Lab, NodeId, Plan, RecoverError, Report, Seed,
+    Step,
 };
 
 const HOST: NodeId = NodeId(1);
@@ -109,18 +109,35 @@ pub(crate) fn a_checkpoint_keeps_the_id() {
     assert_eq!(checkpoint(&lab).node, Some(HOST));
 }
 
-/// Releases before 0.2.0 recorded no id.
+/// Releases before 0.2.0 recorded no id, and 0.2.0 has added none to their WALs.
 #[test]
-fn a_wal_without_an_id_records_it_with_its_next_saga() {
-    let mut image = Image::default();
-    let begun = Record::Begun { number: 3, plan: "".into(), fingerprint: 0, input: "".into() };
-    for record in [begun, Record::Ended { number: 3 }] {
-        Executor::absorb(&mut image, record).expect("a valid record");
-    }
+pub(crate) fn a_wal_without_an_id_records_it_at_its_next_start() {
+    for is_open in [false, true] {
+        let mut lab = started_lab(config(HOST));
+        let key = order(&mut lab);
+        if !is_open {
+            complete(&mut lab, key);
+        }
+        let mut old = checkpoint(&lab);
+        old.node = None;
 
-    let mut lab = Lab::new();
-    lab.replace_disk(HOST, image);
-    start_at(&mut lab, 5_000_000);
-    assert_eq!(order(&mut lab).saga.number, 4);
-    assert_eq!(lab.disk(HOST).expect("a disk").node, Some(HOST));
+        lab.replace_disk(HOST, old);
+        start_at(&mut lab, 5_000_000);
+        lab.run(SECOND);
+        assert_eq!(checkpoint(&lab).node, Some(HOST));
+
+        let other = NodeId(2);
+        lab.crash(HOST);
+        assert_eq!(
+            lab.start(HOST, config(other)),
+            Err(RecoverError::OtherNode { found: HOST, expected: other })
+        );
+
+        start_at(&mut lab, 5_000_000);
+        lab.take_events();
+        if is_open {
+            assert_eq!(next_key(&mut lab), key);
+        }
+        assert_eq!(order(&mut lab).saga.number, key.saga.number + 1);
+    }
 }

@@ -20,7 +20,7 @@ use super::{
 pub struct WalId(pub u64);
 
 impl WalId {
-    /// The id of a WAL that has recorded none: that of a shard, or one from before 0.2.0. It is neither recorded nor sent.
+    /// The id of a WAL that has drawn none: that of a shard, or one from before 0.2.0. It is not sent.
     pub const ZERO: Self = Self(0);
 }
 
@@ -86,7 +86,7 @@ impl Commit {
         true
     }
 
-    /// The id zero has no record, so whatever this node knows about a coordinator's transactions counts too.
+    /// Another node with the id zero has no record here, so whatever this node knows about a coordinator's transactions counts too.
     fn has_met(&self, coordinator: NodeId) -> bool {
         coordinator == self.config.id
             || self.image.coordinators.contains_key(&coordinator)

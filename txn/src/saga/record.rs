@@ -38,8 +38,8 @@ pub enum Record {
         /// The saga.
         number: u64,
     },
-    /// The id of the node, which is part of its idempotency keys. It precedes the first saga, unless a release before
-    /// 0.2.0 began that.
+    /// The id of the node, which is part of its idempotency keys. It precedes the first saga. If a release before
+    /// 0.2.0 began that, the node records its id when it starts.
     Node(NodeId),
     /// Like [`Begun`](Self::Begun), for a saga with the caller's id. It is one record, so that no crash separates them.
     BegunAs {
@@ -93,7 +93,7 @@ impl End {
 /// The state from which a node recovers, built from the records of its write-ahead log.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Image {
-    /// The id of the node. `None` until a saga has [recorded](Record::Node) it.
+    /// The id of the node. `None` until it is [recorded](Record::Node).
     pub node: Option<NodeId>,
     /// The number of the latest saga; 0 if none has begun.
     pub begun: u64,

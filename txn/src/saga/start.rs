@@ -86,7 +86,16 @@ impl Executor {
         if self.begun == 0 { self.first_number } else { self.begun + 1 }
     }
 
-    /// Records the node's id before a saga, unless the WAL has it already.
+    /// At a start, records the node's id in a WAL that has sagas without it. The ticket only causes a sync, because no
+    /// other record may follow for a long time.
+    pub(super) fn record_missing_id(&mut self, out: &mut OutboxOf<Self>) {
+        if self.begun > 0 && !self.is_id_recorded {
+            self.is_id_recorded = true;
+            let _ticket = out.persist(Record::Node(self.shared.config.id));
+        }
+    }
+
+    /// Records the node's id before the first saga. Until then, the WAL stays empty.
     fn record_id(&mut self, out: &mut OutboxOf<Self>) {
         if !self.is_id_recorded {
             self.is_id_recorded = true;

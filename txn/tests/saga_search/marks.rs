@@ -10,6 +10,7 @@ pub(super) const FAILED: &str = "a saga ends with a failed step";
 pub(super) const CANCELLED: &str = "a saga ends as cancelled";
 pub(super) const UNRECORDED: &str = "a restart loses the reason for a compensation";
 pub(super) const MANY_ABANDONED: &str = "a saga ends after more than 64 of its queued calls were abandoned";
+pub(super) const ID_RECORDED_LATE: &str = "a WAL with sagas lacks the id of its node";
 pub(super) const UNKNOWN_PLAN: &str = "a start names no plan";
 pub(super) const BUSY: &str = "a start finds too many open sagas";
 pub(super) const INVALID_PLAN: &str = "an input gives no valid plan";
@@ -79,6 +80,7 @@ pub(super) const ALL: &[&str] = &[
     CANCELLED,
     UNRECORDED,
     MANY_ABANDONED,
+    ID_RECORDED_LATE,
     UNKNOWN_PLAN,
     BUSY,
     INVALID_PLAN,

@@ -21,6 +21,7 @@ impl World {
     pub(super) fn restart(&mut self) {
         self.marks.extend(self.process.model.marks());
         self.wal.crash(&mut self.rng);
+        self.wal.sometimes_drop_id();
         let image = self.wal.image();
         self.started_at = self.true_time() + Duration::from_millis(pick(&mut self.rng, &[0, 0, 30, 500]));
         let boot = Boot::new(self.now, self.read_wall_clock(), &self.wal);
