@@ -51,6 +51,9 @@ const CHANGING: log::Cluster = log::Cluster { changes_voters: true };
 
 const SIMULATIONS: &[hunt::Simulation] = &[
     ("plans", 2_000, registers::plan, |mutant| Seeded::in_plans(mutant, registers::Cluster)),
+    ("upgraded plans", 300, registers::wals::upgraded_plan, |mutant| {
+        Seeded::in_plans(mutant, registers::Cluster)
+    }),
     ("log plans", 900, log::plans::plan, |mutant| Seeded::in_plans(mutant, FIXED)),
     ("plans with other voters", 1_400, log::joins::plan, |mutant| Seeded::in_plans(mutant, CHANGING)),
     ("aimed plans", 600, |seed| CHANGING.aimed_plan(seed), |mutant| Seeded::in_plans(mutant, CHANGING)),

@@ -1,7 +1,8 @@
 //! What the WALs of earlier releases need.
 //!
-//! **A WAL without an identity** has the id zero, unless it is empty. Voters that all have that id are encoded as plain
-//! `Voters`. Any others are encoded as a joint set without new voters, which is no valid value of that type.
+//! **A WAL without an identity** has the id zero, unless it is empty. Its next start records that identity, which names its
+//! owner. Voters that all have that id are encoded as plain `Voters`.
+//! Any others are encoded as a joint set without new voters, which is no valid value of that type.
 //! The list of its old voters has each node and then its WAL.
 //!
 //! The rest of this file is only for WALs with the id zero, since an identity has the initial voters of any other.

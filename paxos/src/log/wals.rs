@@ -113,7 +113,8 @@ impl Log {
         if let Some(first) = created_epoch(&identity) {
             self.epochs.found(identity.own, first);
         }
-        if self.admission.is_admitted() {
+        // A WAL with the id zero only records its owner.
+        if self.admission.is_admitted() && self.has_wal_id() {
             self.election_timer.restart(now);
             self.flush_soon(now); // reads may have waited
         }
@@ -126,6 +127,8 @@ impl Log {
     }
 
     /// The first message for this WAL admits it. Returns whether this is that message.
+    ///
+    /// A probe for another WAL gets no response. That would cause the next probe, which reaches all processes with this id.
     #[cold]
     pub(crate) fn on_other_envelope(
         &mut self,
@@ -153,10 +156,6 @@ impl Log {
             send_hello(from, self.admission.take_objection(now), out);
         }
         self.record_identity(now, out);
-
-        if !admits && matches!(body, Body::Probe { .. }) {
-            self.report_identity(from, out); // the change may want to add this WAL
-        }
         admits
     }
 

@@ -44,7 +44,7 @@ pub enum Record {
 /// The state that results from replaying a WAL's records, from which a node recovers.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Image {
-    /// The id of this WAL, and its cluster. `None` if the WAL is empty, or has the id zero.
+    /// The id of this WAL, and its cluster. `None` if the WAL is empty, or has the id zero and has not recorded its owner yet.
     pub identity: Option<Identity>,
     /// How many times the node has started.
     pub incarnation: u64,

@@ -180,7 +180,7 @@ pub(crate) fn the_wal_of_another_node_is_rejected() {
 }
 
 #[test]
-pub(crate) fn a_cluster_with_the_id_zero_records_no_identity_and_shuts_out_an_empty_wal() {
+pub(crate) fn a_cluster_with_the_id_zero_records_its_owners_and_shuts_out_an_empty_wal() {
     let mut lab = Lab::<Registers>::new();
     for id in IDS {
         lab.replace_disk(id, Image { incarnation: 1, voters: config(id).voters_hash(), ..Image::default() });
@@ -191,7 +191,17 @@ pub(crate) fn a_cluster_with_the_id_zero_records_no_identity_and_shuts_out_an_em
         false
     });
     assert!(matches!(call(&mut lab, IDS[0], swap(0, "x")), Event::Value { .. }));
-    assert_eq!(lab.disk(IDS[0]).expect("a valid WAL").identity, None);
+
+    let mut checkpoint = Image::default();
+    let node = lab.node(IDS[0]).expect("it runs");
+    node.checkpoint(&mut |record| Registers::absorb(&mut checkpoint, record).expect("records that fit"));
+    for copy in [lab.disk(IDS[0]).expect("a valid WAL").clone(), checkpoint] {
+        let error = Registers::recover(config(IDS[1]), copy, Seed::from_parts(1, 0), Time::ZERO).err();
+        assert!(matches!(error, Some(RecoverError::OtherNode { found: NodeId(1), .. })), "{error:?}");
+    }
+
+    start(&mut lab, IDS[0]);
+    assert!(matches!(call(&mut lab, IDS[0], read()), Event::Value { version: 1, .. }));
 
     lab.lose(|_, _, _| false);
     change_disk(&mut lab, IDS[1], Image::default());

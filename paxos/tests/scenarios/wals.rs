@@ -450,7 +450,7 @@ pub fn tables_that_omit_the_identity_are_rejected() {
     }
 }
 
-/// It has no record of an identity either, but has never voted as the WAL that its log names.
+/// It has the id zero too, but has never voted as the WAL that its log names.
 #[test]
 pub fn a_replaced_wal_with_the_id_zero_starts_again() {
     let mut lab = Lab::upgraded(&[1, 2, 3], &[1, 2, 3], |_| {});
@@ -482,4 +482,68 @@ pub fn no_prefix_of_a_new_wal_has_the_id_zero() {
     let mut checkpoint = Image::default();
     node.machine().checkpoint(&mut |record| Log::absorb(&mut checkpoint, record).expect("records that fit"));
     assert_eq!(checkpoint.identity.as_ref(), Some(node.machine().identity()));
+}
+
+/// Three processes run as node 4, and each gets all messages for that id. Nodes 5 and 6 stand for the second and the third.
+#[test]
+pub fn several_processes_with_one_id_cause_no_storm_of_probes() {
+    let mut lab = created(&[1, 2, 3]);
+    let processes = [4, 5, 6].map(id);
+    for process in processes {
+        lab.net.start(process, Config::new(id(4), voters(&[1, 2, 3, 4]))).expect("an empty WAL");
+    }
+    lab.allow(|from, to, _| from < 4 && to < 4);
+    lab.change_voters(id(1), &[1, 2, 3, 4]);
+
+    let mut probes = 0;
+    for _ in 0..300 {
+        lab.pass(ELECTION / 100);
+        for (from, to, message) in lab.net.lost() {
+            if to != id(4) {
+                lab.net.send(from.min(id(4)), to, message);
+                continue;
+            }
+            // The change keeps probing, because no process gets the log.
+            if matches!(message.body, Body::Fetched { .. }) {
+                continue;
+            }
+
+            probes += u32::from(matches!(message.body, Body::Probe { .. }));
+            for process in processes {
+                lab.net.send(from, process, message.clone());
+            }
+        }
+        assert!(probes <= 100, "each heartbeat allows one probe for each process");
+    }
+    assert!(probes >= 3, "only {probes} probes");
+}
+
+#[test]
+pub fn a_wal_with_the_id_zero_records_its_owner_at_its_next_start() {
+    let mut lab = Lab::upgraded(&[1, 2, 3], &[1, 2, 3], |_| {});
+    assert!(writes(&mut lab, id(1), "x"));
+
+    // 0.2.0 has continued such a WAL without an owner.
+    let continued = Image { identity: None, ..lab.net.disk(id(3)).expect("a valid WAL").clone() };
+    change_disk(&mut lab, id(3), continued);
+    assert!(writes(&mut lab, id(3), "y"));
+
+    for owner in [1, 3].map(id) {
+        let mut checkpoint = Image::default();
+        lab.log(owner)
+            .checkpoint(&mut |record| Log::absorb(&mut checkpoint, record).expect("records that fit"));
+
+        for copy in [lab.net.disk(owner).expect("a valid WAL").clone(), checkpoint] {
+            let config = Config::new(id(2), voters(&[1, 2, 3]));
+            let error = Log::recover(config, copy, Seed::from_parts(1, 0), Time::ZERO).err();
+            assert!(
+                matches!(error, Some(RecoverError::OtherNode { found, .. }) if found == owner),
+                "{error:?}"
+            );
+        }
+
+        lab.restart(owner);
+        assert!(writes(&mut lab, owner, "z"));
+        assert_eq!(lab.envelope(owner, id(2)), Envelope::ZERO);
+    }
 }

@@ -14,6 +14,7 @@ mod coverage;
 mod network;
 mod node;
 mod oracle;
+mod recipe;
 mod settings;
 
 use std::panic::{AssertUnwindSafe, catch_unwind};

@@ -1,20 +1,42 @@
 //! A majority is lost, and the operator starts a new cluster as the guide says. The faults continue in it.
 
 use quorate_machine::{Durable, NodeId, Seed, Time};
-use quorate_paxos::log::{Image, Index, Log, LogId};
+use quorate_paxos::log::{Image, Log, LogId};
 
-use super::{Cluster, Network, Node};
+use super::{super::recipe::best_survivor, Cluster, Network, Node};
+
+fn recover_from_disk(node: &Node) -> Log {
+    let log = Log::recover(node.load.config.clone(), node.disk.clone(), Seed::from_parts(0, 0), Time::ZERO);
+    log.expect("a node recovers from its own records")
+}
 
 impl Cluster<'_> {
+    /// Checks the operator's choice for each pair of survivors, and for all nodes. The run continues without a loss.
+    pub(super) fn rehearse_lost_majority(&self) {
+        let logs: Vec<Log> = self.nodes.iter().map(recover_from_disk).collect();
+        self.last_of_best(&logs);
+        for (at, first) in logs.iter().enumerate() {
+            for second in &logs[..at] {
+                self.last_of_best(&[first.clone(), second.clone()]);
+            }
+        }
+    }
+
+    /// The entry after which the new cluster starts.
+    fn last_of_best(&self, survivors: &[Log]) -> LogId {
+        let best = best_survivor(survivors).expect("a survivor");
+        for survivor in survivors {
+            self.oracle.check_rescue(best, survivor);
+        }
+        best.status().last
+    }
+
     pub(super) fn lose_majority(&mut self) {
         while self.nodes.len() as u64 > self.shape.nodes / 2 {
             self.nodes.swap_remove(self.dice.position(self.nodes.len()));
         }
-        let survivors = self.nodes.iter().map(|node| node.log.machine());
-        let survivor = survivors.max_by_key(|log| log.status().delivered).expect("a survivor");
-        let index = if self.dice.hits(100) { Index::ZERO } else { survivor.status().delivered };
-        // A node that is about to restore a snapshot has no ballot for its state.
-        let last = LogId { ballot: survivor.ballot_at(index).unwrap_or_default(), index };
+        let survivors: Vec<Log> = self.nodes.iter().map(recover_from_disk).collect();
+        let last = if self.dice.hits(100) { LogId::ZERO } else { self.last_of_best(&survivors) };
         let state = self.dice.bytes().repeat(self.dice.pick(&[0, 1, self.shape.chunks]));
 
         self.shape.voters = 1;

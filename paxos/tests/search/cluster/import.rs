@@ -1,11 +1,11 @@
 //! The initial voters start from the WAL of a release before 0.2, with imported entries. The operator edits their lists.
 
-use quorate_machine::NodeId;
+use quorate_machine::{Durable, NodeId, Seed, Time};
 use quorate_paxos::{
-    log::{Epoch, Image, Index, LogId, Snapshot, Voters},
+    log::{Config, Epoch, Image, Index, Log, LogId, RecoverError, Snapshot, Voters},
     synod::Ballot,
 };
-use quorate_subjects::paxos::log::{founded_image, unnamed};
+use quorate_subjects::paxos::log::{founded_image, starts, unnamed};
 
 use super::{Cluster, Shape};
 
@@ -25,6 +25,22 @@ pub(super) fn first_disk(id: NodeId, shape: &Shape) -> Image {
 }
 
 impl Cluster<'_> {
+    /// The operator tries to start the next node from a copy of this one's disk. Any WAL that has run must reject that.
+    pub(super) fn start_from_copy(&self, at: usize) {
+        let owner = &self.nodes[at];
+        if starts(owner.disk.incarnation) == 0 {
+            return;
+        }
+
+        let config = Config { id: NodeId(owner.id.0 % self.shape.nodes + 1), ..owner.load.config.clone() };
+        let error = Log::recover(config, owner.disk.clone(), Seed::from_parts(0, 0), Time::ZERO).err();
+        assert!(
+            matches!(error, Some(RecoverError::OtherNode { .. })),
+            "a copy of {} gives {error:?}",
+            owner.id
+        );
+    }
+
     /// A node in doubt needs more than a bare majority, so it restarts with the right list.
     pub(super) fn correct_lists(&mut self) {
         self.shape.edits_lists = false;

@@ -23,6 +23,8 @@ impl Cluster<'_> {
             11..40 => self.receive_partial(at),
             40 if self.dice.hits(40) => self.lose_majority(),
             41..50 => self.nodes[at].requested = None,
+            50 => self.start_from_copy(at),
+            51 => self.rehearse_lost_majority(),
             _ => {}
         }
     }

@@ -287,7 +287,7 @@ impl Protocol for Cluster {
 }
 
 /// The count of starts in a stored incarnation, without what its two highest bits say about the initial voters.
-const fn starts(incarnation: u64) -> u64 {
+pub const fn starts(incarnation: u64) -> u64 {
     incarnation & (u64::MAX >> 2)
 }
 

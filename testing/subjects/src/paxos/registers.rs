@@ -102,6 +102,13 @@ impl Subject for Cluster {
         if wals::are_lost(plan) {
             return Image::default();
         }
+        if wals::are_upgraded(plan) {
+            return Image {
+                incarnation: 1,
+                voters: Config::new(id, voters(plan)).voters_hash(),
+                ..Image::default()
+            };
+        }
         Image { identity: founded_with(id, voters(plan).ids(), |_| SHARED_WAL), ..Image::default() }
     }
 
@@ -176,6 +183,7 @@ impl Subject for Cluster {
         vec![
             Box::new(Votes::default()),
             Box::new(wals::OnlyInitialWalsCount::default()),
+            Box::new(wals::CopiesAreRejected),
             Box::new(capacity::RejectionsAreDue::default()),
             Box::new(service::NodesServeAgain),
             Box::new(Linearizable::new(Versioned)),

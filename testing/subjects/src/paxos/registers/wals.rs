@@ -1,12 +1,13 @@
 //! Plans that begin with empty write-ahead logs (WALs), and lose some of them during and after the first start.
 //!
-//! Every start requests a new cluster. Node 1 keeps its WAL, so no second cluster is legal.
+//! Every start requests a new cluster. Node 1 keeps its WAL, so no second cluster is legal. Other plans begin with WALs
+//! that have the id zero.
 
 use core::time::Duration;
 
 use quorate_machine::{Chance, Effect, NodeId, Rng, Time};
 use quorate_paxos::{
-    identity::{Identity, Stage},
+    identity::{Identity, Stage, WalId},
     registers::{Body, Record},
 };
 use quorate_sim::{Fault, Invariant, Node, Plan, Step, Trigger, View, Who};
@@ -19,6 +20,18 @@ const LOST_WALS: u64 = 1 << 61;
 
 pub(super) const fn are_lost(plan: &Plan) -> bool {
     plan.seed >> 32 == LOST_WALS >> 32
+}
+
+/// The upper half of the seeds whose WALs have the id zero.
+const UPGRADED: u64 = 1 << 60;
+
+pub(super) const fn are_upgraded(plan: &Plan) -> bool {
+    plan.seed >> 32 == UPGRADED >> 32
+}
+
+/// An ordinary plan for a cluster that a release before 0.2 has started once.
+pub fn upgraded_plan(seed: u64) -> Plan {
+    super::plan(UPGRADED | (seed & 0xffff_ffff))
 }
 
 pub fn plan(seed: u64) -> Plan {
@@ -60,7 +73,8 @@ impl Invariant<Cluster> for OnlyInitialWalsCount {
         let identity = registers.identity();
         if identity.stage == Stage::Admitted {
             let first = self.first.get_or_insert_with(|| identity.clone());
-            if first.cluster == identity.cluster && first.initial.contains(&identity.own) {
+            let is_initial = identity.own.wal == WalId::ZERO || first.initial.contains(&identity.own);
+            if first.cluster == identity.cluster && is_initial {
                 return Ok(());
             }
             return Err(format!("{identity:?} is admitted after {first:?}"));
@@ -72,5 +86,25 @@ impl Invariant<Cluster> for OnlyInitialWalsCount {
             Effect::Emit(_) => false,
         });
         if takes_part { Err(format!("{identity:?} takes part before its admission")) } else { Ok(()) }
+    }
+}
+
+/// No other node can start from a copy of a WAL that has run, even if that has the id zero.
+pub(super) struct CopiesAreRejected;
+
+impl Invariant<Cluster> for CopiesAreRejected {
+    fn name(&self) -> &'static str {
+        "a WAL rejects another node"
+    }
+
+    fn after(&mut self, view: &View<'_, Cluster>, step: &Step<'_, Cluster>) -> Result<(), String> {
+        let Some(disk) = view.node(step.node).map(Node::image) else { return Ok(()) };
+        // The earlier release has recorded the first start.
+        let has_run = disk.incarnation > 1;
+        let owner = disk.identity.as_ref().map(|identity| identity.own.node);
+        if has_run && owner != Some(step.node) {
+            return Err(format!("the WAL of {} has the owner {owner:?}", step.node));
+        }
+        Ok(())
     }
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use quorate_machine::NodeId;
 use quorate_paxos::{
-    identity::{ClusterId, Identity, Peer, Stage, WalId},
+    identity::{ClusterId, Envelope, Identity, Peer, Stage, WalId},
     log::{Body, Image, Members, Message, Record},
 };
 use quorate_sim::StepKind;
@@ -111,7 +111,14 @@ impl NodeStep<'_> {
     pub(super) fn greet(&self, message: &Message) -> Checked {
         let on_disk = self.wals.on_disk.get(&self.identity.own);
         let is_durable = matches!(&message.body, Body::Hello(hello) if is_on_disk(hello, on_disk));
-        rule(is_durable, "a node reports only the identity on its disk")
+        rule(is_durable, "a node reports only the identity on its disk")?;
+
+        // Only timers cause requests, so this bounds the responses, and the probes that follow them.
+        let is_request = |message: &Message| matches!(&message.body, Body::Hello(hello) if hello.is_request);
+        let is_guess =
+            |message: &Message| message.envelope == Envelope::ZERO && !matches!(message.body, Body::Hello(_));
+        let is_asked = self.received.is_some_and(|received| is_request(received) || is_guess(received));
+        rule(is_request(message) || is_asked, "a response follows a request, or a guess of the id zero")
     }
 
     pub(super) fn check_envelope(&self, to: NodeId, message: &Message) -> Checked {
