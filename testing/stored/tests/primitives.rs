@@ -262,6 +262,16 @@ fn a_decision_of_a_wal_with_an_id_reaches_each_participant() {
     assert_decision_reaches_participants(lab);
 }
 
+#[test]
+fn a_wal_with_the_id_zero_keeps_its_owner_and_its_decision() {
+    use quorate_txn::commit::{Config, RecoverError};
+    let mut lab = from_checkpoints::<Commit>("f9ab1128/commit.records");
+    for id in NODES {
+        assert_eq!(lab.start(id, Config::new(NodeId(9))), Err(RecoverError::OtherNode { node: id }));
+    }
+    assert_decision_reaches_participants(lab);
+}
+
 fn assert_decision_reaches_participants(mut lab: Lab<Commit>) {
     use quorate_txn::commit::{Command, Config, Event, Outcome};
     for id in NODES {
