@@ -5,6 +5,8 @@
 //! each new leader a higher epoch. Epochs fence old leaders: followers reject their responses, and an old
 //! leader learns that it was deposed from the first request with a newer epoch.
 //!
+//! Each log has a [`LogId`], so a follower also rejects a leader that has lost its disk and begun another log.
+//!
 //! Persist [`Follower::epoch`] with each replica, so that it still rejects the old leader after a restart. If
 //! the leader has compacted its log, [`Leader::base`] says which followers need the snapshot.
 //!
@@ -15,10 +17,16 @@
 
 mod epochs;
 mod leader;
+mod log_id;
 mod replica;
+#[cfg(feature = "serde")]
+mod stored;
+#[cfg(feature = "serde")]
+mod wire;
 
 pub use self::{
     epochs::{Epochs, Fenced, Place},
     leader::{Answer, Leader, Question, Reply, Snapshot},
+    log_id::LogId,
     replica::{AnswerError, Change, Follower},
 };

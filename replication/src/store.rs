@@ -13,6 +13,7 @@
 // | | `event.rs`, `status.rs` | commands, events and metrics |
 // | | `message.rs`, `round.rs` | messages, and what the `round` of a request encodes |
 // | | `record.rs`, `recover.rs` | the records of the WAL, the start from them, and checkpoints |
+// | | `membership.rs` | which changes of the members a start accepts |
 // | the node | `state.rs`, `step.rs` | the state of the node and its peers, and the dispatch of each input |
 // | | `image.rs` | the durable state, how a record changes it, and the deltas from it |
 // | | `keys.rs`, `dot_index.rs` | the versions of each key, and the index that finds what a peer lacks |
@@ -50,6 +51,7 @@ mod invariants;
 mod keys;
 mod later;
 mod loss;
+mod membership;
 mod message;
 mod new_disk;
 mod pending;

@@ -8,7 +8,7 @@ use quorate_machine::{
     Chance, Durable, Effect, Input, InputOf, Lab, Machine, NodeId, OutboxOf, Rng, Seed, Stepper, Tag, Ticket,
     Time,
 };
-use quorate_replication::follower::{Answer, Place, Question, Reply};
+use quorate_replication::follower::{Answer, LogId, Place, Question, Reply};
 use quorate_sim::{
     Bounds, Invariant, NodeSet, Plan, StepKind, Subject, View, depth, generate, invariant,
     laws::{Scripted, below, near},
@@ -95,16 +95,18 @@ impl Subject for Cluster {
 
 impl Scripted for Cluster {
     fn message(&self, g: &mut Gen, node: &Node) -> Message {
-        let last_epoch = node.entries().last().map_or(0, |(epoch, _)| *epoch);
+        let last_epoch = node.entries().last().map_or(0, |entry| entry.epoch);
+        let own_log = node.entries().first().map_or(LogId::LEGACY, |entry| entry.log);
+        let log = if below(g, 8) == 0 { LogId::LEGACY } else { own_log };
         let last = Place { epoch: near(g, last_epoch), index: near(g, node.entries().len() as u64) };
         let epoch = near(g, last_epoch);
         let reply = match below(g, 8) {
             0 => return Message::Announce,
-            1..4 => return Message::Question(Question { epoch, last }),
+            1..4 => return Message::Question(Question { log: Some(log), epoch, last }),
             4 => Reply::Cut { end: last },
             _ => Reply::Append((0..below(g, 3)).map(|_| (epoch, "entry".into())).collect()),
         };
-        Message::Answer(Answer { epoch, end: near(g, last.index), asked: last, reply })
+        Message::Answer(Answer { log, epoch, end: near(g, last.index), asked: last, reply })
     }
 
     fn plausible_command(&self, _: &mut Gen, _: &Node) -> Bytes {
@@ -152,7 +154,7 @@ fn a_ticket_that_is_confirmed_twice_acknowledges_no_later_entry() {
         backup.receive(
             now,
             PRIMARY,
-            Message::Answer(Answer { epoch: 1, end: 2, asked: question.last, reply }),
+            Message::Answer(Answer { log: LogId::LEGACY, epoch: 1, end: 2, asked: question.last, reply }),
         );
         backup.persisted(now, confirmed);
 
@@ -174,5 +176,36 @@ fn the_primary_restarts_in_a_new_epoch() {
         let tag = lab.submit(PRIMARY, entry.into());
         assert_eq!(lab.next_event(Duration::from_secs(5)), Some((PRIMARY, Event::Replicated(tag))));
     }
-    assert_eq!(lab.disk(BACKUPS[0]), Some(&vec![(1, "a".into()), (2, "b".into())]));
+    assert_eq!(stored(&lab), [(1, "a".into()), (2, "b".into())]);
+}
+
+/// The epochs and data of the entries on the first backup's disk.
+fn stored(lab: &Lab<Node>) -> Vec<(u64, Bytes)> {
+    let disk = lab.disk(BACKUPS[0]).expect("the backup has started");
+    disk.iter().map(|entry| (entry.epoch, entry.data.clone())).collect()
+}
+
+#[test]
+fn a_backup_waits_for_the_primary_that_has_its_log() {
+    let wait = Duration::from_secs(40);
+    let mut lab = Lab::<Node>::new();
+    lab.start(BACKUPS[0], BACKUPS[0]).unwrap();
+    lab.start(PRIMARY, PRIMARY).unwrap();
+    let tag = lab.submit(PRIMARY, "a".into());
+    assert_eq!(lab.next_event(wait), Some((PRIMARY, Event::Replicated(tag))));
+    let disk = lab.disk(PRIMARY).unwrap().clone();
+
+    // The primary runs with an empty disk, and gets ahead in entries and epochs.
+    lab.replace_disk(PRIMARY, Vec::new());
+    for entry in ["x", "y", "z"] {
+        lab.start(PRIMARY, PRIMARY).unwrap();
+        lab.submit(PRIMARY, entry.into());
+        assert_eq!(lab.next_event(wait), None, "{entry} counts as replicated");
+    }
+
+    lab.replace_disk(PRIMARY, disk);
+    lab.start(PRIMARY, PRIMARY).unwrap();
+    let tag = lab.submit(PRIMARY, "b".into());
+    assert_eq!(lab.next_event(wait), Some((PRIMARY, Event::Replicated(tag))));
+    assert_eq!(stored(&lab), [(1, "a".into()), (2, "b".into())]);
 }

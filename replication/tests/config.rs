@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use quorate_replication::{
     NodeId,
-    follower::Epochs,
+    follower::{Epochs, LogId},
     store::{Config, Copies},
 };
 use serde_json::{from_str, json};
@@ -28,6 +28,7 @@ fn invalid_settings_are_rejected() {
     for (json, message) in [
         (r#"{"members": [0, 1]}"#, "missing field `id`"),
         (r#"{"id": 3, "members": [1, 2]}"#, "include this one, n3"),
+        (r#"{"id": 1, "members": [1, 2], "lost": [2]}"#, "n2 is in both"),
         (r#"{"id": 1, "members": [1], "bytes_max": 0}"#, "bytes_max must not be zero"),
         (r#"{"id": 1, "members": [1], "max_bytes": 9}"#, "unknown field `max_bytes`"),
     ] {
@@ -70,14 +71,21 @@ fn only_a_possible_history_of_epochs_is_read() {
         serde_json::from_value::<Epochs>(json!({ "ends": ends })).ok()
     };
 
-    let mut epochs = Epochs::default();
+    let mut epochs = Epochs::new(LogId::LEGACY);
     assert_eq!(read(&[]).as_ref(), Some(&epochs));
     for (epoch, entries) in [(0, 2), (3, 1), (4, u64::MAX), (5, 1)] {
         epochs.append(epoch, entries);
     }
     assert_eq!(read(&[(0, 2), (3, 3), (4, u64::MAX), (5, u64::MAX)]), Some(epochs));
 
-    for ends in [[(1, 0), (2, 5)], [(1, 5), (2, 5)], [(1, 5), (2, 4)], [(1, 4), (1, 5)], [(2, 4), (1, 5)]] {
+    for ends in [
+        [(0, 0), (2, 5)],
+        [(1, 0), (2, 0)],
+        [(1, 5), (2, 5)],
+        [(1, 5), (2, 4)],
+        [(1, 4), (1, 5)],
+        [(2, 4), (1, 5)],
+    ] {
         assert_eq!(read(&ends), None, "{ends:?}");
     }
 }

@@ -326,6 +326,11 @@ impl Lab {
         self.wipe(id);
     }
 
+    /// Names a node in `Config::lost` from the next restart on.
+    pub(crate) fn declare_lost(&mut self, id: u64, lost: u64) {
+        self.configs.get_mut(&id).expect("a node").lost.push(NodeId(lost));
+    }
+
     /// Whether the node has reported that its disk was lost.
     pub(crate) fn has_reported_loss(&self, id: u64) -> bool {
         self.events.contains(&(id, Event::DiskLost))
@@ -440,7 +445,7 @@ pub(crate) const KIND_MASK: u64 = 0b111 << 61;
 pub(crate) const ONE_CHUNK: u64 = 0b000 << 61;
 pub(crate) const GAP: u64 = 0b101 << 61;
 pub(crate) const TRANSFER: u64 = 0b110 << 61;
-const IS_NEW_DISK: u64 = 1 << 60;
+pub(crate) const IS_NEW_DISK: u64 = 1 << 60;
 /// The round of a response with a push that is sent again.
 pub(crate) const RESENT_PUSH: u64 = GAP | (1 << 57);
 

@@ -22,6 +22,7 @@ mod extreme_settings;
 mod few;
 mod flow;
 mod follower;
+mod follower_encodings;
 mod gap_responses;
 mod gaps;
 #[allow(unreachable_pub, reason = "the tests of the mutants use it as well")]

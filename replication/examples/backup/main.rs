@@ -25,7 +25,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     lab.run(Duration::from_secs(1));
     for id in BACKUPS {
         let backup = lab.node(id).ok_or("the backup is down")?;
-        let data: Vec<_> = backup.entries().iter().map(|(_, data)| data).collect();
+        let data: Vec<_> = backup.entries().iter().map(|entry| &entry.data).collect();
         println!("{id} has {data:?}");
     }
     Ok(())

@@ -1,8 +1,8 @@
 //! A primary and its backups as state machines. A backup has one request in flight, and repeats it with
 //! exponential backoff.
 //!
-//! Any node can restart, but the primary must keep its disk, because there is no failover. The log stays in memory, and
-//! is never compacted.
+//! Any node can restart. There is no failover: if the primary loses its disk, the backups keep their log, and reject its
+//! new one. The log stays in memory, and is never compacted.
 
 use std::{
     collections::VecDeque,
@@ -13,7 +13,7 @@ use std::{
 use quorate_machine::{Durable, Input, InputOf, Machine, NodeId, OutboxOf, Seed, Tag, Ticket, Time};
 use quorate_replication::{
     Bytes,
-    follower::{Answer, Epochs, Fenced, Follower, Leader, Question, Reply},
+    follower::{Answer, Epochs, Fenced, Follower, Leader, LogId, Question, Reply},
 };
 
 pub(crate) const PRIMARY: NodeId = NodeId(0);
@@ -27,8 +27,15 @@ const ANSWER_BYTES: usize = 256 << 10;
 /// The primary rejects entries while an earlier one has waited this long for a backup.
 const BACKLOG_MAX: Duration = Duration::from_secs(1);
 
-/// The epoch in which an entry was written, and its data.
-type Entry = (u64, Bytes);
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize))]
+pub(crate) struct Entry {
+    /// It is the same in all entries. A log file can have it once, in its header.
+    pub(crate) log: LogId,
+    /// The epoch in which the entry was written.
+    pub(crate) epoch: u64,
+    pub(crate) data: Bytes,
+}
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Event {
@@ -52,6 +59,7 @@ pub(crate) enum Message {
 #[derive(Clone)]
 pub(crate) struct Primary {
     leader: Leader,
+    log_id: LogId,
     epoch: u64,
     log: Vec<Entry>,
     /// The tickets of the last entries, until they are durable.
@@ -69,7 +77,7 @@ impl Primary {
                     return;
                 }
 
-                let entry = (self.epoch, command);
+                let entry = Entry { log: self.log_id, epoch: self.epoch, data: command };
                 self.unsynced.push(out.persist(vec![entry.clone()]));
                 self.unreplicated.push_back((tag, now));
                 self.log.push(entry);
@@ -94,8 +102,8 @@ impl Primary {
     }
 
     fn answer(&mut self, backup: NodeId, question: Question, out: &mut OutboxOf<Node>) {
-        // A request acknowledges the entries before it.
-        let lacks = (self.log.len() as u64).saturating_sub(question.last.index);
+        // A request acknowledges the entries before it, unless they belong to another log.
+        let lacks = self.leader.lag(&question) + self.unsynced.len() as u64;
         while self.unreplicated.len() as u64 > lacks {
             if let Some((tag, _)) = self.unreplicated.pop_front() {
                 out.emit(Event::Replicated(tag));
@@ -107,7 +115,7 @@ impl Primary {
             if bytes >= ANSWER_BYTES {
                 return None;
             }
-            let (_, data) = self.log.get(usize::try_from(index - 1).ok()?)?;
+            let Entry { data, .. } = self.log.get(usize::try_from(index - 1).ok()?)?;
             bytes += data.len();
             Some(data.clone())
         };
@@ -167,13 +175,20 @@ impl Backup {
 
         // Only a failover would make a backup truncate its log.
         let Reply::Append(entries) = answer.reply.clone() else { return };
-        if self.follower.receive(answer).is_err() {
+
+        // A primary without the log has chosen its epoch itself, so a rejected response must not fence the real one.
+        let mut follower = self.follower.clone();
+        if follower.receive(answer).is_err() {
             return;
         }
+        self.follower = follower;
 
         if entries.is_empty() {
             self.state = State::Idle { until: now + TIMEOUT };
         } else {
+            let log = self.follower.epochs().log();
+            let entries: Vec<_> =
+                entries.into_iter().map(|(epoch, data)| Entry { log, epoch, data }).collect();
             self.log.extend_from_slice(&entries);
             let ticket = out.persist(entries);
             self.state = State::Syncing(ticket);
@@ -232,19 +247,21 @@ impl Durable for Node {
         Ok(())
     }
 
-    fn recover(id: NodeId, log: Vec<Entry>, _: Seed, now: Time) -> Result<Self, Fenced> {
-        let mut epochs = Epochs::default();
-        for (epoch, _) in &log {
-            epochs.append(*epoch, 1);
+    fn recover(id: NodeId, log: Vec<Entry>, seed: Seed, now: Time) -> Result<Self, Fenced> {
+        let log_id = log.first().map_or_else(|| LogId::new(seed), |entry| entry.log);
+        let mut epochs = Epochs::new(log_id);
+        for entry in &log {
+            epochs.append(entry.epoch, 1);
         }
 
         if id == PRIMARY {
-            // No log has an entry of this epoch: only this node leads, and it ships only what it has synced. With
-            // failover, the epoch must come from the service that appoints the primary.
+            // No replica of this log has an entry of this epoch: only this node leads, and it ships only what it has
+            // synced. With failover, the epoch must come from the service that appoints the primary.
             let epoch = epochs.last().epoch + 1;
             let leader = Leader::new(epoch, epochs)?;
             return Ok(Self::Primary(Primary {
                 leader,
+                log_id,
                 epoch,
                 log,
                 unsynced: Vec::new(),

@@ -2,12 +2,14 @@ use alloc::vec::Vec;
 
 use thiserror::Error;
 
+use super::log_id::LogId;
+
 /// A log position: the index of an entry, from 1, and the epoch of the leader that wrote it. The default is
 /// the position before the first entry.
 ///
-/// Two logs that contain the same position are equal up to it. Of several replicas, the one with the greatest
-/// last position is the most up to date.
-#[doc(alias("LogId", "position"))]
+/// Two replicas of one log that contain the same position are equal up to it. Of several, the one with the
+/// greatest last position is the most up to date.
+#[doc(alias = "position")]
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Place {
@@ -17,16 +19,36 @@ pub struct Place {
     pub index: u64,
 }
 
-/// The epoch history of a log: which epoch wrote which entries. Persist it with the log, or persist the epoch
-/// of each entry and rebuild it with [`append`](Self::append) after a restart.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
-#[cfg_attr(feature = "serde", derive(serde::Serialize))]
+/// The identity and the epoch history of a log: which epoch wrote which entries. Persist it with the log. Or
+/// persist its [`log`](Self::log) and the epoch of each entry, and rebuild it with [`append`](Self::append) after a restart.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Epochs {
+    log: LogId,
     /// The last entry of each epoch.
     ends: Vec<Place>,
 }
 
 impl Epochs {
+    /// A log without entries. Pass the stored id if the disk has entries, and otherwise a [new one](LogId::new).
+    pub const fn new(log: LogId) -> Self {
+        Self { log, ends: Vec::new() }
+    }
+
+    /// The log's id. An empty follower replaces its own with the leader's when it gets its first entries.
+    pub const fn log(&self) -> LogId {
+        self.log
+    }
+
+    /// The id of the log that the entries belong to. `None` if there are none, so that any log continues this one.
+    pub(super) const fn log_of_entries(&self) -> Option<LogId> {
+        if self.ends.is_empty() { None } else { Some(self.log) }
+    }
+
+    #[cfg(feature = "serde")]
+    pub(super) fn ends(&self) -> &[Place] {
+        &self.ends
+    }
+
     /// The last entry.
     pub fn last(&self) -> Place {
         self.ends.last().copied().unwrap_or_default()
@@ -68,33 +90,6 @@ impl Epochs {
         if let Some(epoch) = last_epoch {
             self.ends.push(Place { epoch, index: after });
         }
-    }
-}
-
-/// Rejects a history that [`Epochs::append`] cannot build.
-#[cfg(feature = "serde")]
-impl<'de> serde::Deserialize<'de> for Epochs {
-    fn deserialize<D: serde::Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        #[derive(serde::Deserialize)]
-        #[serde(rename = "Epochs")]
-        struct Unchecked {
-            ends: Vec<Place>,
-        }
-
-        let Unchecked { ends } = Unchecked::deserialize(deserializer)?;
-        let mut epochs = Self::default();
-        for end in &ends {
-            // An index stays at its maximum, so an epoch that ends there may seem to have no entry.
-            let entries = end.index.saturating_sub(epochs.last().index).max(1);
-            epochs.append(end.epoch, entries);
-        }
-
-        if epochs.ends != ends {
-            return Err(serde::de::Error::custom(
-                "the epochs and indices of a log must ascend, the indices from 1",
-            ));
-        }
-        Ok(epochs)
     }
 }
 

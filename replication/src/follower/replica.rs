@@ -5,25 +5,27 @@ use thiserror::Error;
 use super::{
     epochs::{Epochs, Fenced},
     leader::{Answer, Leader, Question, Reply, Snapshot},
+    log_id::LogId,
 };
 
 /// The follower's side of log shipping: tracks what the replica has, and what to fetch next.
 ///
 /// ```
-/// use quorate_replication::follower::{Change, Epochs, Follower, Leader};
+/// use quorate_replication::Seed;
+/// use quorate_replication::follower::{Change, Epochs, Follower, Leader, LogId};
 ///
 /// let log = ["a", "b", "c"];
-/// let mut leader = Leader::new(1, Epochs::default())?;
+/// let mut leader = Leader::new(1, Epochs::new(LogId::new(Seed::random())))?;
 /// leader.append(3);
 ///
-/// let mut follower = Follower::default();
+/// let mut follower = Follower::new(Epochs::new(LogId::new(Seed::random())));
 /// let answer = leader.answer(follower.ask(), 2, |index| log.get(index as usize - 1).copied())?;
 /// assert_eq!(follower.receive(answer)?, Change::Append(vec!["a", "b"]));
 /// assert_eq!(follower.lag(), 1);
 /// # Ok::<(), Box<dyn std::error::Error>>(())
 /// ```
 #[doc(alias("backup", "standby", "replica"))]
-#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Follower {
     /// The newest epoch that this follower knows.
     epoch: u64,
@@ -55,13 +57,14 @@ pub enum AnswerError {
     /// The response comes from a leader of an earlier epoch.
     #[error(transparent)]
     Fenced(#[from] Fenced),
-    /// The leader lacks all entries of this replica, or some of its own epoch. It has probably lost its log, so this
-    /// replica may be the only copy. Restart the leader with its log, or promote a follower.
+    /// The leader has another log, or lacks all entries of this replica, or some of its own epoch. It has probably lost
+    /// its log, so this replica may be the only copy. Restart the leader with its log and that log's id, or promote a
+    /// follower.
     ///
     /// If you have promoted an empty follower on purpose, start again with an empty replica, and
     /// [`fence`](Follower::fence) it.
     #[error(
-        "the leader of epoch {epoch} lacks the log of this replica; restore its log, or promote a follower"
+        "the leader of epoch {epoch} lacks the log of this replica; restore its log with its id, or promote a follower"
     )]
     LeaderLacksLog {
         /// The leader's epoch, which now counts as taken.
@@ -70,7 +73,7 @@ pub enum AnswerError {
 }
 
 impl Follower {
-    /// Resumes with a replica that has these entries. After a restart, also [`fence`](Self::fence) the
+    /// Starts or resumes with a replica that has these entries. After a restart, also [`fence`](Self::fence) the
     /// [`epoch`](Self::epoch) that you have persisted.
     pub fn new(epochs: Epochs) -> Self {
         let last = epochs.last();
@@ -85,7 +88,8 @@ impl Follower {
     /// leader before you choose the new one, fence all followers with one epoch, and lead with the next:
     ///
     /// ```
-    /// let mut follower = quorate_replication::follower::Follower::default();
+    /// # use quorate_replication::{Seed, follower::{Epochs, Follower, LogId}};
+    /// let mut follower = Follower::new(Epochs::new(LogId::new(Seed::random())));
     /// follower.fence(2);
     /// assert!(follower.lead(2).is_err());
     /// assert!(follower.lead(3).is_ok());
@@ -113,7 +117,7 @@ impl Follower {
     /// `examples/backup` does this.
     #[doc(alias = "fetch")]
     pub fn ask(&self) -> Question {
-        Question { epoch: self.epoch, last: self.epochs.last() }
+        Question { log: self.epochs.log_of_entries(), epoch: self.epoch, last: self.epochs.last() }
     }
 
     /// Handles the leader's response. A stale or duplicate response appends nothing.
@@ -121,14 +125,17 @@ impl Follower {
     /// # Errors
     /// If it comes from a leader of an earlier epoch, or from one that seems to have lost its log.
     pub fn receive<E>(&mut self, answer: Answer<E>) -> Result<Change<E>, AnswerError> {
-        let Answer { epoch, end, asked, reply } = answer;
-        self.on_leader_epoch(epoch, end)?;
+        let Answer { log, epoch, end, asked, reply } = answer;
+        self.on_leader(log, epoch, end)?;
         if asked != self.epochs.last() {
             return Ok(Change::Append(Vec::new()));
         }
 
         Ok(match reply {
             Reply::Append(entries) => {
+                if asked.index == 0 && !entries.is_empty() {
+                    self.epochs = Epochs::new(log);
+                }
                 for (epoch, _) in &entries {
                     self.epochs.append(*epoch, 1);
                 }
@@ -151,10 +158,10 @@ impl Follower {
     /// whole replica with it, and `false` if it is stale or a duplicate.
     ///
     /// # Errors
-    /// If it comes from a leader of an earlier epoch.
-    pub fn install_snapshot(&mut self, snapshot: Snapshot) -> Result<bool, Fenced> {
+    /// If it comes from a leader of an earlier epoch, or of another log.
+    pub fn install_snapshot(&mut self, snapshot: Snapshot) -> Result<bool, AnswerError> {
         let Snapshot { epoch, end, epochs } = snapshot;
-        self.on_leader_epoch(epoch, end)?;
+        self.on_leader(epochs.log(), epoch, end)?;
 
         let is_new = epochs.last() > self.epochs.last();
         if is_new {
@@ -163,12 +170,16 @@ impl Follower {
         Ok(is_new)
     }
 
-    /// Checks the leader's epoch, and notes where its log ends.
-    fn on_leader_epoch(&mut self, epoch: u64, end: u64) -> Result<(), Fenced> {
+    /// Checks the leader's epoch and log, and notes where that ends.
+    fn on_leader(&mut self, log: LogId, epoch: u64, end: u64) -> Result<(), AnswerError> {
         if epoch < self.epoch {
-            return Err(Fenced { old: epoch, new: self.epoch });
+            return Err(Fenced { old: epoch, new: self.epoch }.into());
         }
         self.fence(epoch);
+
+        if self.epochs.log_of_entries().is_some_and(|own| own != log) {
+            return Err(AnswerError::LeaderLacksLog { epoch });
+        }
         self.end = end;
         Ok(())
     }
@@ -178,7 +189,7 @@ impl Follower {
         self.end.saturating_sub(self.epochs.last().index)
     }
 
-    /// Which epoch wrote which entries. Persist it with the replica.
+    /// The log's id, and which epoch wrote which entries. Persist it with the replica.
     pub const fn epochs(&self) -> &Epochs {
         &self.epochs
     }

@@ -23,11 +23,13 @@ pub struct Config {
     pub id: NodeId,
     /// All nodes, at most 64. Each stores every key, so their number is the replication factor.
     ///
-    /// To replace a node, stop it first, or it would keep acknowledging writes. Then restart the others
-    /// without it, and then with the new node, which has a new id or an empty disk. Before each change, wait
-    /// until [`Status::vouches`](super::Status::vouches) is true on all nodes.
+    /// A start may [add or remove one member](crate::guide#membership-changes-and-lost-disks). Stop a node before you
+    /// remove it, or it would keep acknowledging writes.
     #[doc(alias = "replication_factor")]
     pub members: Vec<NodeId>,
+    /// Former members that this node may remove although they have not responded, which gives up the writes that
+    /// only they have. Set it only after [`RecoverError::LastReplica`](super::RecoverError::LastReplica). Default: none.
+    pub lost: Vec<NodeId>,
     /// The anti-entropy interval: how often this node compares its clock with another one's. This reveals
     /// lost messages. Default: 100 ms.
     #[doc(alias = "anti_entropy_interval")]
@@ -65,6 +67,7 @@ impl Config {
         Self {
             id,
             members: members.into_iter().collect(),
+            lost: Vec::new(),
             compare_every: Duration::from_millis(100),
             give_up_after: Duration::from_secs(3),
             requests_max: 65_536,
@@ -86,6 +89,10 @@ impl Config {
         if !self.members.contains(&self.id) || self.members.len() > 64 || !self.members.iter().all(is_unique)
         {
             return Err(ConfigError::Members { id: self.id });
+        }
+
+        if let Some(&id) = self.lost.iter().find(|id| self.members.contains(id)) {
+            return Err(ConfigError::LostMember { id });
         }
 
         let settings = [
@@ -119,6 +126,12 @@ pub enum ConfigError {
     #[error("the members must be at most 64 different nodes, and include this one, {id}")]
     Members {
         /// This node's id.
+        id: NodeId,
+    },
+    /// A node is in both `members` and `lost`.
+    #[error("{id} is in both `members` and `lost`; delete it from one of them")]
+    LostMember {
+        /// That node's id.
         id: NodeId,
     },
     /// A limit or interval is zero.

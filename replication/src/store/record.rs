@@ -45,4 +45,12 @@ pub enum Record {
         /// The dot of the last tombstone to purge.
         upto: Dot,
     },
+    /// Which further membership changes are safe. A node records it when a member has joined, and in a checkpoint
+    /// during a change.
+    Margin {
+        /// The member that was added last, unless it is known to count towards read quorums.
+        joining: Option<NodeId>,
+        /// How many more members can be removed although they have not responded.
+        removals: usize,
+    },
 }

@@ -8,6 +8,7 @@ use super::{
     config::{Config, ConfigError},
     deltas::Deltas,
     image::{Image, RecordError},
+    membership::check_change,
     pending::Pending,
     record::Record,
     request_table::RequestTable,
@@ -33,12 +34,50 @@ pub enum RecoverError {
     /// The write-ahead log belongs to another node.
     #[error("the journal belongs to another node")]
     OtherNode,
-    /// [`Config::members`] lacks more than one member of this node's last start. They can be the only nodes that have a
-    /// stored write. Remove them one at a time, or empty the disk if this node returns after its own removal.
-    #[error("the members {removed:?} were removed at once, which can lose writes; remove one at a time")]
-    SeveralRemoved {
-        /// The members that the list lacks.
+    /// [`Config::members`] differs from the recorded list in more than one member, so a majority of one list need not
+    /// overlap with a majority of the other. A replacement counts as two changes.
+    ///
+    /// If this node returns after its own removal, empty its disk.
+    #[error(
+        "the list adds {added:?} and removes {removed:?} at once, so majorities need not overlap; stop any node that is \
+         not in {recorded:?}, and add or remove one member at a time: stop a node before you remove it, restart all \
+         members with the same list, and wait for `Status::settled` on all of them before the next change"
+    )]
+    SeveralChanges {
+        /// The members of this node's last start.
+        recorded: Vec<NodeId>,
+        /// The members that only the new list has.
+        added: Vec<NodeId>,
+        /// The members that the new list lacks.
         removed: Vec<NodeId>,
+    },
+    /// [`Config::members`] adds a member before the previous one has joined. Some members may still have the list
+    /// from before both additions, whose majorities need not overlap with those of the new one.
+    #[error(
+        "the list adds {added} while {joining} is still joining, so majorities need not overlap; stop {added}, run all \
+         members with {recorded:?}, remove any that is permanently down, and wait for `Status::settled` on all of them"
+    )]
+    StillJoining {
+        /// The members of this node's last start.
+        recorded: Vec<NodeId>,
+        /// The member that was added last, or this node if it has not vouched since its disk was empty.
+        joining: NodeId,
+        /// The member that the new list adds.
+        added: NodeId,
+    },
+    /// [`Config::members`] removes a member that has not responded since the last change, or since this node's disk
+    /// was empty. It may be the only member that has a stored write.
+    #[error(
+        "the list removes {removed}, which has not responded since the last change, and may have the last replica of a \
+         stored write; start it, run all members with {recorded:?}, and wait for `Status::settled`. If it has never run, \
+         or another member has already removed it, name it in `Config::lost` instead. If its disk is lost, first add back \
+         the member that you removed last, if that still has its disk, and then remove {removed} with `Config::lost`"
+    )]
+    LastReplica {
+        /// The members of this node's last start.
+        recorded: Vec<NodeId>,
+        /// The member that the new list lacks.
+        removed: NodeId,
     },
 }
 
@@ -57,11 +96,7 @@ impl Durable for Store {
             return Err(RecoverError::OtherNode);
         }
 
-        let mut removed = image.others.clone();
-        removed.retain(|id| !config.members.contains(id));
-        if removed.len() > 1 {
-            return Err(RecoverError::SeveralRemoved { removed });
-        }
+        check_change(&config, &image)?;
 
         let mut rng = Rng::new(seed.number());
         image.keys.rehash(rng.draw());

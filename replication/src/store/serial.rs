@@ -31,6 +31,8 @@ struct Fields {
     message_bytes_max: usize,
     #[serde(default = "sibling_bytes_max")]
     sibling_bytes_max: usize,
+    #[serde(default)]
+    lost: Vec<NodeId>,
 }
 
 macro_rules! defaults {

@@ -21,6 +21,9 @@ pub struct Status {
     /// change, that is the case once all other nodes have responded to it.
     #[doc(alias = "read_quorum")]
     pub vouches: bool,
+    /// Whether the node vouches, and knows that the member which was added last does too. Once that is true on all
+    /// members, they accept the next [membership change](crate::guide#membership-changes-and-lost-disks).
+    pub settled: bool,
     /// Counts of ignored messages.
     pub counters: Counters,
 }

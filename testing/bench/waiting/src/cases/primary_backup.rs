@@ -1,6 +1,9 @@
 //! Primary-backup replication. Its types hold no commands, so the backlog is the entries that the backup lacks.
 
-use quorate_replication::follower::{Epochs, Follower, Leader};
+use quorate_replication::{
+    Seed,
+    follower::{Epochs, Follower, Leader, LogId},
+};
 
 use crate::{
     case::{Backlog, Case},
@@ -12,8 +15,9 @@ pub(super) fn cases() -> Vec<Case> {
 }
 
 fn backup_behind(meter: &mut Meter<'_>) {
-    let mut leader = Leader::new(1, Epochs::default()).expect("the first epoch");
-    let mut follower = Follower::new(Epochs::default());
+    let empty = Epochs::new(LogId::new(Seed::from_parts(1, 0)));
+    let mut leader = Leader::new(1, empty.clone()).expect("the first epoch");
+    let mut follower = Follower::new(empty);
     for _ in 0..meter.size {
         leader.append(1);
     }

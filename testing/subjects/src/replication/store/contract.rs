@@ -148,6 +148,7 @@ impl Contract {
             Record::Write { key, value, replaces } => self.check_write(id, key, value.as_ref(), replaces),
             Record::Purged { upto } => self.check_purge(id, *upto),
             Record::Born { .. } => require(self.replicas[&id].origin.is_none(), "it has an origin"),
+            Record::Margin { .. } => require(false, "the members have not changed"),
             Record::Learned { .. } => Ok(()),
         }
     }

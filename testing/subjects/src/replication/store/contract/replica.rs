@@ -168,7 +168,7 @@ impl Replica {
                     writes.merge(&changes.seen);
                 }
             }
-            Record::Purged { .. } => {}
+            Record::Purged { .. } | Record::Margin { .. } => {}
         }
 
         Store::absorb(&mut self.image, record).expect("the disk has accepted it");
