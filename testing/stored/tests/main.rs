@@ -18,6 +18,7 @@ mod persistent;
 mod primitives;
 mod raft_wal_ids;
 mod rejoin;
+mod replication;
 mod runner;
 mod running;
 mod sagas;
