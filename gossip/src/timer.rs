@@ -17,6 +17,8 @@ pub(crate) enum Timer {
     Gossip,
     /// Ping some lost addresses, and forget nodes that have been gone for long.
     Heal,
+    /// Ping the seed addresses again that belong to no member. `retries` includes this one.
+    Join { retries: u32 },
     /// A suspicion has timed out.
     DeclareDead(NodeId),
     /// Retry the request for this node's keys.

@@ -5,6 +5,7 @@ mod broadcast_window;
 mod broadcasts;
 mod checksums;
 mod churn;
+mod cold_start;
 mod config_files;
 mod deployments;
 mod driver;

@@ -12,6 +12,7 @@ mod tests {
     pub(crate) mod broadcast_window;
     pub(crate) mod broadcasts;
     pub(crate) mod churn;
+    pub(crate) mod cold_start;
     pub(crate) mod deployments;
     pub(crate) mod driver;
     pub(crate) mod embedding;

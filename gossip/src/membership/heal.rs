@@ -13,7 +13,7 @@ use bytes::Bytes;
 use quorate_machine::NodeId;
 
 use super::{
-    Membership, Row, Status,
+    Membership, Status,
     addresses::{forgotten_placeholder, seed_placeholder},
 };
 use crate::{context::Context, timer::Timer};
@@ -75,13 +75,16 @@ impl Membership {
     /// Writes raise this node's version, which would revive it at a member whose responses it cannot receive.
     /// So a publisher sends its initial version. If the response arrives, later messages have the current
     /// one.
-    fn reconnect_to(&mut self, cx: &mut Context<'_>, id: NodeId, address: Bytes) {
+    pub(super) fn reconnect_to(&mut self, cx: &mut Context<'_>, id: NodeId, address: Bytes) {
         let mut own = self.own_update();
-        let is_live = |row: &Row| row.address == address && row.status.is_live();
-        if own.keys > 0 && own.status.is_live() && !self.table.rows().iter().any(is_live) {
+        if own.keys > 0 && own.status.is_live() && !self.is_address_of_member(&address) {
             own.version.number = 0;
             own.keys = 0;
         }
         self.ping_at(cx, id, address, own);
+    }
+
+    pub(super) fn is_address_of_member(&self, address: &Bytes) -> bool {
+        self.table.rows().iter().any(|row| row.address == *address && row.status.is_live())
     }
 }

@@ -126,6 +126,10 @@ impl Members {
         self.unlisted_dead.iter().chain(dead.map(|departed| &departed.update.address))
     }
 
+    pub(super) fn has_live_address(&self, address: &Bytes) -> bool {
+        self.live.values().any(|live| live.update.address == *address)
+    }
+
     pub(super) fn count(&self) -> usize {
         self.live.len()
     }

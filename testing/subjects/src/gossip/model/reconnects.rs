@@ -9,9 +9,13 @@ use quorate_machine::{Effect, Time};
 
 use super::{Check, Members, Step};
 
+/// How many seed addresses a process keeps.
+const SEEDS_MAX: usize = 32;
+
 #[derive(Clone, Debug)]
 pub(super) struct Reconnects {
     own_address: Bytes,
+    probe_every: Duration,
     heal_every: Duration,
     /// The addresses of all accepted `Join` commands.
     seeds: BTreeSet<Bytes>,
@@ -19,6 +23,17 @@ pub(super) struct Reconnects {
     seed_due: Option<Time>,
     /// When the next ping to the address of a dead node is due, if there is one.
     lost_due: Option<Time>,
+    retry: Option<Retry>,
+    has_had_members: bool,
+}
+
+/// A process must try all its seed addresses again after its first `Join`, and after it has found its first member.
+/// Otherwise nodes that start together form separate groups.
+#[derive(Clone, Debug)]
+struct Retry {
+    due: Time,
+    /// The seed addresses that have neither been pinged again nor belonged to a member.
+    pending: BTreeSet<Bytes>,
 }
 
 /// The addresses that a step pings right after it has reported them.
@@ -35,10 +50,13 @@ impl Reconnects {
     pub(super) fn new(config: &Config) -> Self {
         Self {
             own_address: config.address.clone(),
+            probe_every: config.probe_every,
             heal_every: config.heal_every,
             seeds: BTreeSet::new(),
             seed_due: None,
             lost_due: None,
+            retry: None,
+            has_had_members: false,
         }
     }
 
@@ -47,9 +65,45 @@ impl Reconnects {
         let others = || addresses.iter().filter(|address| **address != self.own_address);
         ensure!(pinged(step).eq(others()), "it does not ping exactly the seed addresses of other nodes");
 
+        let had_seeds = !self.seeds.is_empty();
         for address in others() {
             self.seeds.insert(address.clone());
             self.seed_due.get_or_insert(step.now + self.heal_every);
+        }
+
+        if !had_seeds {
+            self.expect_retry(step.now);
+        }
+        Ok(())
+    }
+
+    fn expect_retry(&mut self, now: Time) {
+        self.retry = Some(Retry { due: now + self.probe_every, pending: self.seeds.clone() });
+    }
+
+    fn check_retry(&mut self, step: &Step<'_>, members: &Members) -> Check {
+        let has_members = members.count() > 0;
+        if has_members && !self.has_had_members {
+            self.has_had_members = true;
+            self.expect_retry(step.now);
+        }
+
+        let is_alone_again = self.has_had_members && !has_members;
+        let has_evicted_seeds = self.seeds.len() > SEEDS_MAX;
+        if is_alone_again || has_evicted_seeds {
+            self.retry = None;
+        }
+
+        let Some(Retry { due, pending }) = &mut self.retry else { return Ok(()) };
+        pending.retain(|address| !members.has_live_address(address));
+        if step.is_wake() {
+            for address in pinged(step) {
+                pending.remove(address);
+            }
+            ensure!(
+                step.now < *due || pending.is_empty(),
+                "it does not retry the seed addresses {pending:?}"
+            );
         }
         Ok(())
     }
@@ -62,6 +116,8 @@ impl Reconnects {
     }
 
     pub(super) fn on_step(&mut self, step: &Step<'_>, members: &Members) -> Check {
+        self.check_retry(step, members)?;
+
         let next = step.now + self.heal_every;
         if members.lost_addresses().next().is_some() {
             self.lost_due.get_or_insert(next);
