@@ -91,7 +91,7 @@ pub use crate::{
 };
 pub use crate::{
     hash::{Hashing, KeyHash},
-    map::NodeMap,
+    map::{NodeMap, NodeOrName},
     node::{Node, Weight},
     nodes::{NodeIx, Nodes},
     place::{Elastic, Place, PlaceExt},

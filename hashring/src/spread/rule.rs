@@ -123,4 +123,18 @@ pub enum RuleError {
         /// The widest level of the rule.
         level: usize,
     },
+    /// The rule is even, but a slot lacks replicas: the table has too few failure domains, or is not rebalanced yet.
+    #[error(
+        "the rule asks for {copies} replicas, but a slot has only {placed}, and can have only one per failure domain; add \
+         domains and rebalance the table, or accept fewer replicas with `strict({level})` instead of `even({level})`"
+    )]
+    #[non_exhaustive]
+    MissingReplicas {
+        /// The widest level of the rule.
+        level: usize,
+        /// The replication factor of the rule.
+        copies: u16,
+        /// The fewest replicas that a slot has.
+        placed: usize,
+    },
 }
