@@ -33,8 +33,8 @@ fn timestamps_keep_their_order_and_convert_back() -> Result<(), quorate_vclock::
     assert_eq!(to_ntp64(HlcStamp::new(1_700_000_000_500, 5_000_000)), None);
 
     // At startup, continue after the greatest stored timestamp.
-    let clock = quorate_vclock::SystemHlc::default();
-    clock.update(from_ntp64(stored))?;
+    let clock =
+        quorate_vclock::SystemHlc::new(std::time::Duration::from_millis(500), Some(from_ntp64(stored)))?;
     assert!(to_ntp64(clock.now()) > Some(stored));
     Ok(())
 }

@@ -21,7 +21,7 @@ fn wall() -> SystemTime {
 
 fn clock_at_noon(max_drift: Duration) -> SystemHlc {
     MILLIS.set(NOON);
-    SystemHlc::with_clock(max_drift, wall)
+    SystemHlc::with_clock(max_drift, None, wall).unwrap()
 }
 
 /// The wall clock jumps by up to an hour in both directions. The model is an `Hlc` without a drift limit.
@@ -84,4 +84,17 @@ pub(crate) fn every_stamp_can_be_packed() {
     let expected = [(400, 65_535), (401, 0), (451, 0)];
     assert_eq!(stamps, expected.map(|(ahead, logical)| HlcStamp::new(NOON + ahead, logical)));
     assert!(stamps.iter().all(|stamp| stamp.pack(0).is_ok()));
+}
+
+/// A peer was ahead, so the wall clock is behind the stored timestamp.
+#[test]
+pub(crate) fn a_restarted_clock_continues_after_the_stored_stamp() {
+    let max_drift = Duration::from_millis(500);
+    let stored = clock_at_noon(max_drift).update(HlcStamp::new(NOON + 500, 0)).unwrap();
+    let restart = |last| SystemHlc::with_clock(max_drift, Some(last), wall).map(|clock| clock.now());
+    assert_eq!(restart(stored), Ok(HlcStamp::new(NOON + 500, 2)));
+
+    MILLIS.set(NOON - 1);
+    assert_eq!(restart(stored), Err(HlcError::LocalAhead { by: 501, max: 500 }));
+    assert!(restart(HlcStamp::new(u64::MAX, u32::MAX)).is_err());
 }

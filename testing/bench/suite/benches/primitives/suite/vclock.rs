@@ -1,6 +1,6 @@
 //! Vector clocks, dotted version vectors and the hybrid logical clock.
 
-use std::hint::black_box;
+use std::{hint::black_box, time::Duration};
 
 use quorate_vclock::{Causality, Siblings, SystemHlc, VClock};
 
@@ -26,7 +26,8 @@ pub(super) fn measure(group: &mut Group<'_>) {
         }
         assert!(register.values().eq([&(OPERATIONS - 1)]));
     });
-    group.bench("SystemHlc, timestamp", OPERATIONS, SystemHlc::default, |clock| {
+    let system_hlc = || SystemHlc::new(Duration::from_millis(500), None).expect("nothing is stored");
+    group.bench("SystemHlc, timestamp", OPERATIONS, system_hlc, |clock| {
         assert!((0..OPERATIONS).map(|_| clock.now()).is_sorted_by(|earlier, later| earlier < later));
     });
 }
