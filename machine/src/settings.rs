@@ -1,4 +1,7 @@
-//! Durations in configuration files: text such as `"500ms"`, or `secs` and `nanos` as serde writes them.
+//! Durations and sizes in configuration files. A duration is text such as `"500ms"`, or `secs` and `nanos` as serde
+//! writes them.
+
+mod size;
 
 use core::{fmt, time::Duration};
 
@@ -10,6 +13,8 @@ use serde::{
         value::MapAccessDeserializer,
     },
 };
+
+pub use self::size::{FileSize, SizeError, parse_size, size};
 
 /// A duration that is read with [`duration`], and written like a `Duration`.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]

@@ -1,6 +1,6 @@
 //! Reads a [`Config`] from a configuration file.
 
-use quorate_machine::settings::FileDuration;
+use quorate_machine::settings::{FileDuration, FileSize};
 
 use crate::{Config, Index, shared::settings::log_config_file};
 
@@ -12,17 +12,17 @@ log_config_file! {
         disk_timeout: FileDuration,
         outcome_timeout: FileDuration,
         lease_reads: bool,
-        proposal_bytes_max: usize,
-        batch_bytes_max: usize,
+        proposal_bytes_max: FileSize<usize>,
+        batch_bytes_max: FileSize<usize>,
         batch_entries_max: usize,
         inflight_messages_max: usize,
-        inflight_bytes_max: usize,
-        log_bytes_max: usize,
+        inflight_bytes_max: FileSize<usize>,
+        log_bytes_max: FileSize<usize>,
         outstanding_max: usize,
-        snapshot_part_bytes_max: usize,
+        snapshot_part_bytes_max: FileSize<usize>,
         snapshot_parts_max: u32,
         log_keep_entries: u64,
-        catch_up_bytes_max: usize,
+        catch_up_bytes_max: FileSize<usize>,
         applied: Index,
     }
 }

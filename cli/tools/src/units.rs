@@ -14,16 +14,7 @@ const ADDRESS_FORM: &str = "write an address as 127.0.0.1:7001 or node-a:7001, o
 
 /// Parses a size in bytes, like `4096`, `64K`, `1MiB` or `1.5G`. Units are powers of 1024.
 pub fn bytes(text: &str) -> Result<u64, String> {
-    // The parser would round `1.5` and `4.096B` to a few bytes.
-    if text.contains('.') && !text.trim_end_matches(['b', 'B']).contains(char::is_alphabetic) {
-        return Err("a size with a decimal point needs a larger unit than bytes, as in 1.5G".to_owned());
-    }
-
-    match parse_size::Config::new().with_binary().parse_size(text) {
-        Ok(bytes) => Ok(bytes),
-        Err(parse_size::Error::PosOverflow) => Err("that is more than 64 bits can hold".to_owned()),
-        Err(_) => Err("write a size as 4096, 64K, 1M or 1.5G".to_owned()),
-    }
+    settings::parse_size(text).map_err(|error| error.to_string())
 }
 
 /// Parses a duration as configuration files write it, like `250ms`, `1.5s` or `1m30s`.

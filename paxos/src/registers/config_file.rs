@@ -1,6 +1,10 @@
 //! Reads a [`Config`] from a configuration file.
 
-use quorate_machine::{NodeId, config_file::Optional, settings::FileDuration};
+use quorate_machine::{
+    NodeId,
+    config_file::Optional,
+    settings::{FileDuration, FileSize},
+};
 use quorate_quorum::{FileVoters, Voters};
 use serde::{Deserialize, Deserializer};
 
@@ -15,8 +19,8 @@ struct ConfigFile {
     resend_after: Optional<FileDuration>,
     backoff: Optional<FileDuration>,
     outcome_timeout: Optional<FileDuration>,
-    key_bytes_max: Optional<usize>,
-    value_bytes_max: Optional<usize>,
+    key_bytes_max: Optional<FileSize<usize>>,
+    value_bytes_max: Optional<FileSize<usize>>,
     registers_max: Optional<usize>,
     outstanding_max: Optional<usize>,
     unsynced_max: Optional<usize>,

@@ -105,9 +105,9 @@ macro_rules! log_config_file {
                     default = default.with_election_timeout(timeout.into());
                 }
 
-                let given_part_bytes = self.snapshot_part_bytes_max.0;
+                let given_part_bytes = self.snapshot_part_bytes_max.0.map(usize::from);
                 default.snapshot_part_bytes_max = given_part_bytes.unwrap_or(default.snapshot_part_bytes_max);
-                if let Some(bytes) = self.batch_bytes_max.0
+                if let Some(bytes) = self.batch_bytes_max.0.map(usize::from)
                     && bytes < default.batch_bytes_max
                 {
                     default = default.with_max_message_bytes(bytes);
@@ -115,7 +115,7 @@ macro_rules! log_config_file {
                 default.proposal_bytes_max = default.proposal_bytes_max.min(usual_proposal_bytes);
 
                 // All nodes need the same limit, so it keeps its default as long as that is enough.
-                let proposal_bytes = self.proposal_bytes_max.0.unwrap_or(default.proposal_bytes_max);
+                let proposal_bytes = self.proposal_bytes_max.0.map_or(default.proposal_bytes_max, usize::from);
                 let largest = proposal_bytes.max(given_part_bytes.unwrap_or(default.snapshot_part_bytes_max));
                 if largest > default.payload_bytes_max() {
                     default.batch_bytes_max = largest.saturating_add(overhead_bytes);

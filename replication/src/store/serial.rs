@@ -19,17 +19,17 @@ struct Fields {
     give_up_after: Duration,
     #[serde(default = "requests_max")]
     requests_max: usize,
-    #[serde(default = "key_bytes_max")]
+    #[serde(default = "key_bytes_max", deserialize_with = "quorate_machine::settings::size")]
     key_bytes_max: usize,
-    #[serde(default = "value_bytes_max")]
+    #[serde(default = "value_bytes_max", deserialize_with = "quorate_machine::settings::size")]
     value_bytes_max: usize,
     #[serde(default = "siblings_max")]
     siblings_max: usize,
-    #[serde(default = "bytes_max")]
+    #[serde(default = "bytes_max", deserialize_with = "quorate_machine::settings::size")]
     bytes_max: usize,
-    #[serde(default = "message_bytes_max")]
+    #[serde(default = "message_bytes_max", deserialize_with = "quorate_machine::settings::size")]
     message_bytes_max: usize,
-    #[serde(default = "sibling_bytes_max")]
+    #[serde(default = "sibling_bytes_max", deserialize_with = "quorate_machine::settings::size")]
     sibling_bytes_max: usize,
 }
 

@@ -3,15 +3,18 @@
 use quorate_gossip::Builder;
 use quorate_machine::{
     NodeId,
-    config_file::{Optional, Table, Text},
-    settings::FileDuration,
+    config_file::{Optional, Table, Text, list},
+    settings::{FileDuration, FileSize},
 };
 use serde::{
     Deserialize, Deserializer,
     de::{Error, IgnoredAny},
 };
 
-use crate::{Config, config::Encryption};
+use crate::{
+    Config,
+    secret_file::{SecretFileError, read_key, read_secret},
+};
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields, expecting = "a table of settings")]
@@ -20,18 +23,28 @@ struct ConfigFile {
     listen: Text,
     #[serde(default)]
     advertise: Optional<Text>,
-    #[serde(deserialize_with = "secret")]
-    secret: String,
-    #[serde(default, deserialize_with = "accept_secrets")]
-    accept_secrets: Vec<String>,
-    #[serde(default, deserialize_with = "key")]
-    key: Option<[u8; 32]>,
-    #[serde(default, deserialize_with = "accept_keys")]
-    accept_keys: Vec<[u8; 32]>,
+    #[serde(default)]
+    secret_file: Optional<Text>,
+    #[serde(default, deserialize_with = "list")]
+    accept_secret_files: Vec<Text>,
+    #[serde(default)]
+    key_file: Optional<Text>,
+    #[serde(default, deserialize_with = "list")]
+    accept_key_files: Vec<Text>,
     #[serde(default)]
     accept_plaintext: bool,
     #[serde(default)]
     gossip: Table<GossipFile>,
+
+    // These are only here to get an error that names the remedy, and does not quote the value.
+    #[serde(default)]
+    secret: Optional<IgnoredAny>,
+    #[serde(default)]
+    accept_secrets: Optional<IgnoredAny>,
+    #[serde(default)]
+    key: Optional<IgnoredAny>,
+    #[serde(default)]
+    accept_keys: Optional<IgnoredAny>,
 }
 
 /// The settings of gossip. `id` and `address` are only here to get a better error than an unknown field.
@@ -46,9 +59,9 @@ struct GossipFile {
     gossip_every: Optional<FileDuration>,
     heal_every: Optional<FileDuration>,
     forget_after: Optional<FileDuration>,
-    message_bytes_max: Optional<usize>,
+    message_bytes_max: Optional<FileSize<usize>>,
     members_max: Optional<usize>,
-    state_bytes_max: Optional<usize>,
+    state_bytes_max: Optional<FileSize<usize>>,
     fanout: Optional<usize>,
     indirect_probes: Optional<usize>,
     suspicion_multiplier: Optional<u32>,
@@ -62,29 +75,74 @@ enum Preset {
     Wan,
 }
 
-/// Reads a configuration file, which the crate's `docs/guide.md` describes. No error message contains the value of
-/// a secret or key, but **a format's error type can quote the file**: with `toml`, print only `Error::message`.
+/// Reads a configuration file, which the crate's `docs/guide.md` describes, and the files of the secrets and keys that it
+/// names.
 impl<'de> Deserialize<'de> for Config {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let Table::<ConfigFile>(file) = Table::deserialize(deserializer)?;
-        let Table(gossip) = file.gossip;
+        let Table::<ConfigFile>(mut file) = Table::deserialize(deserializer)?;
+
+        // These errors arise after the table is read, so that the format does not quote a line that has a secret.
+        file.check_no_secrets().map_err(D::Error::custom)?;
+        let Text(secret_file) = file.secret_file.take_required("secret_file")?;
+        file.into_config(&secret_file).map_err(D::Error::custom)
+    }
+}
+
+impl ConfigFile {
+    fn check_no_secrets(&self) -> Result<(), String> {
+        let fields = [
+            (&self.secret, "secret", "secret_file"),
+            (&self.accept_secrets, "accept_secrets", "accept_secret_files"),
+            (&self.key, "key", "key_file"),
+            (&self.accept_keys, "accept_keys", "accept_key_files"),
+        ];
+        for (value, field, replacement) in fields {
+            if value.0.is_some() {
+                return Err(format!(
+                    "a configuration file must not have `{field}`, because its errors can quote it: move each value \
+                     into a file of its own, and give the path in `{replacement}`"
+                ));
+            }
+        }
+        Ok(())
+    }
+
+    fn into_config(self, secret_file: &str) -> Result<Config, String> {
+        let Table(gossip) = self.gossip;
         if gossip.id.0.is_some() || gossip.address.0.is_some() {
-            return Err(D::Error::custom(
-                "`gossip` must have neither `id` nor `address`: a member takes them from `id`, and from `advertise` \
-                 or `listen`",
-            ));
+            return Err(
+                "`gossip` must have neither `id` nor `address`: a member takes them from `id`, and from \
+                        `advertise` or `listen`"
+                    .to_owned(),
+            );
         }
 
-        let address = file.advertise.0.map_or_else(String::new, |Text(address)| address);
-        let mut config = Self::from_builder(gossip.for_member(file.id, address), file.listen.0, file.secret);
-        config.accepted = file.accept_secrets;
-        config.encryption = Encryption {
-            key: file.key,
-            accepted: file.accept_keys,
-            accepts_plaintext: file.accept_plaintext,
-        };
+        let address = self.advertise.0.map_or_else(String::new, |Text(address)| address);
+        let secret = read_secret(secret_file).map_err(|error| format!("`secret_file`: {error}"))?;
+        let mut config = Config::from_builder(gossip.for_member(self.id, address), self.listen.0, secret);
+
+        if let Some(Text(path)) = self.key_file.0 {
+            let key = read_key(&path).map_err(|error| format!("`key_file`: {error}"))?;
+            config = config.encrypt(key);
+        }
+        config.accepted = read_each("accept_secret_files", &self.accept_secret_files, read_secret)?;
+        config.encryption.accepted = read_each("accept_key_files", &self.accept_key_files, read_key)?;
+        config.encryption.accepts_plaintext = self.accept_plaintext;
         Ok(config)
     }
+}
+
+fn read_each<T>(
+    field: &str,
+    paths: &[Text],
+    read: fn(&str) -> Result<T, SecretFileError>,
+) -> Result<Vec<T>, String> {
+    let mut values = Vec::new();
+    for (number, Text(path)) in (1..).zip(paths) {
+        let value = read(path).map_err(|error| format!("entry {number} of `{field}`: {error}"))?;
+        values.push(value);
+    }
+    Ok(values)
 }
 
 impl GossipFile {
@@ -109,44 +167,4 @@ impl GossipFile {
             config.tombstone_ttl = self.tombstone_ttl.0.map(Into::into);
         })
     }
-}
-
-// These functions replace the error of the format, because it would show the value.
-
-fn secret<'de, D: Deserializer<'de>>(deserializer: D) -> Result<String, D::Error> {
-    text(deserializer).ok_or_else(|| D::Error::custom("`secret` must be a string that is not empty"))
-}
-
-fn accept_secrets<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<String>, D::Error> {
-    texts(deserializer)
-        .ok_or_else(|| D::Error::custom("`accept_secrets` must be a list of strings that are not empty"))
-}
-
-fn key<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<[u8; 32]>, D::Error> {
-    match text(deserializer).as_deref().and_then(parse_key) {
-        Some(key) => Ok(Some(key)),
-        None => Err(D::Error::custom("`key` must be a string of 64 hexadecimal digits")),
-    }
-}
-
-fn accept_keys<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<[u8; 32]>, D::Error> {
-    let keys = texts(deserializer).and_then(|texts| texts.iter().map(|text| parse_key(text)).collect());
-    keys.ok_or_else(|| D::Error::custom("`accept_keys` must be a list of strings of 64 hexadecimal digits"))
-}
-
-fn text<'de, D: Deserializer<'de>>(deserializer: D) -> Option<String> {
-    let Text(text) = Text::deserialize(deserializer).ok()?;
-    Some(text)
-}
-
-fn texts<'de, D: Deserializer<'de>>(deserializer: D) -> Option<Vec<String>> {
-    // Without the `Option`, YAML would read an empty value as an empty list.
-    let texts = Option::<Vec<Text>>::deserialize(deserializer).ok()??;
-    Some(texts.into_iter().map(|Text(text)| text).collect())
-}
-
-fn parse_key(text: &str) -> Option<[u8; 32]> {
-    let mut key = [0; 32];
-    hex::decode_to_slice(text, &mut key).ok()?;
-    Some(key)
 }

@@ -60,8 +60,8 @@ pub enum Error {
     /// A member that does not [encrypt](crate::Config::encrypt) would listen on, advertise or send to an address
     /// beyond loopback.
     #[error(
-        "{address} is not a loopback address, so the group must be encrypted: call `Config::encrypt`, or set `key` in \
-         a file"
+        "{address} is not a loopback address, so the group must be encrypted: call `Config::encrypt`, or set `key_file` \
+         in a configuration file"
     )]
     #[non_exhaustive]
     NoEncryption {

@@ -17,6 +17,7 @@ mod event_loop;
 mod member;
 mod platform;
 mod protection;
+mod secret_file;
 mod transport;
 mod view;
 

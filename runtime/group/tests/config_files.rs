@@ -1,19 +1,38 @@
 //! The settings of a group in configuration files.
 
-use std::time::Duration;
+use std::{fs, time::Duration};
 
 use quorate_group::{Config, GossipBuilder, Member, NodeId};
 use quorate_subjects::config_files::{
     LOADERS, Loader, assert_empty_values_are_errors, assert_rejects, assert_same, assert_texts_read,
-    assert_typos_are_errors, block, durations_as_text, with, yaml_serde,
+    assert_typos_are_errors, block, durations_as_text, sizes_as_text, with, yaml_serde,
 };
 use serde_json::{Value, json};
+use tempfile::NamedTempFile;
 
 const SECRET: &str = "a long random text";
 const KEY: &str = "000102030405060708090a0b0c0d0e0f101112131415161718191A1B1C1D1E1F";
 
+/// These files have `SECRET`, the secret "old", and `KEY`.
+const SECRET_FILE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/secrets/secret.txt");
+const OLD_SECRET_FILE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/secrets/old_secret.txt");
+const KEY_FILE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/secrets/key.txt");
+
 fn group_file(more: &Value) -> Value {
-    with(json!({ "id": 2, "listen": "127.0.0.1:0", "secret": SECRET }), more)
+    with(json!({ "id": 2, "listen": "127.0.0.1:0", "secret_file": SECRET_FILE }), more)
+}
+
+fn file_with(contents: impl AsRef<[u8]>) -> NamedTempFile {
+    let file = NamedTempFile::new().unwrap();
+    fs::write(&file, contents).unwrap();
+    file
+}
+
+/// The guide's file, with the paths of the tests.
+fn file_in_the_guide() -> String {
+    let toml = block(include_str!("../docs/guide.md"), "toml");
+    toml.replace("\"/etc/app/gossip.secret\"", &json!(SECRET_FILE).to_string())
+        .replace("\"/etc/app/gossip.key\"", &json!(KEY_FILE).to_string())
 }
 
 fn assert_reads(file: &Value, expected: &Config) {
@@ -40,8 +59,8 @@ fn every_group_setting() -> (GossipBuilder, Value) {
     let mut gossip = with(durations_as_text(&json!(builder)), &json!({ "preset": "wan" }));
     gossip.as_object_mut().unwrap().retain(|name, _| name != "id" && name != "address");
     let file = group_file(&json!({
-        "advertise": "10.0.0.2:9301", "accept_secrets": ["old"], "key": KEY, "accept_keys": [KEY],
-        "accept_plaintext": true, "gossip": gossip,
+        "advertise": "10.0.0.2:9301", "accept_secret_files": [OLD_SECRET_FILE], "key_file": KEY_FILE,
+        "accept_key_files": [KEY_FILE], "accept_plaintext": true, "gossip": gossip,
     }));
     (builder, file)
 }
@@ -84,44 +103,92 @@ fn an_empty_value_is_an_error_that_names_its_field() {
 }
 
 #[test]
-fn no_error_shows_a_secret_or_key() {
-    let digits = "31415926";
-    let values = [json!(31_415_926), json!(31_415_926.5), json!([[digits]]), json!({ digits: digits })];
-    let mut cases = vec![
-        ("accept_secrets", json!(digits)),
-        ("key", json!(digits)),
-        ("key", json!(format!("+{}", &digits.repeat(8)[1..]))),
-        ("key", json!(format!("é{}", &digits.repeat(8)[2..]))),
-        ("accept_keys", json!(digits.repeat(8))),
-        ("accept_keys", json!([digits])),
-    ];
-    for field in ["secret", "accept_secrets", "key", "accept_keys"] {
-        cases.extend(values.iter().map(|value| (field, value.clone())));
+fn a_size_may_have_a_unit() {
+    let bytes = |size: Value| {
+        let file = group_file(&json!({ "gossip": { "state_bytes_max": size } }));
+        Loader::Toml.load::<Config>(&file).map(|config| config.gossip.state_bytes_max)
+    };
+    assert_eq!(bytes(json!("256MiB")), Ok(256 << 20));
+    assert_eq!(bytes(json!("1.5 k")), Ok(1_536));
+    for wrong in [json!("1,5M"), json!("4.096"), json!("1X"), json!("99999999999G"), json!(-1), json!(1.5)] {
+        assert!(bytes(wrong.clone()).is_err(), "{wrong}");
     }
 
-    for (field, value) in cases {
-        for loader in [Loader::Json, Loader::Toml, Loader::Yaml] {
-            let error = loader.load::<Config>(&group_file(&json!({ field: value }))).unwrap_err();
-            assert!(error.contains(field) && !error.contains(digits), "{loader:?}: {value}: {error}");
-        }
+    let (_, file) = every_group_setting();
+    assert_reads(&sizes_as_text(&file), &Loader::Json.load(&file).unwrap());
+}
+
+/// `{:?}` is what a `main` prints that returns the error.
+#[test]
+fn a_secret_in_the_file_is_rejected_with_the_remedy_and_is_not_printed() {
+    let cases = [
+        (format!("secret = '{KEY}'"), "`secret_file`"),
+        (format!("secret = '{KEY}'\nkey = '{KEY}'"), "`secret_file`"),
+        (format!("key = '{KEY}'"), "`key_file`"),
+        (format!("accept_secrets = ['{KEY}']"), "`accept_secret_files`"),
+        (format!("accept_keys = ['{KEY}']"), "`accept_key_files`"),
+        (format!("secret_file = '{KEY}'"), "`secret_file`: cannot read"),
+    ];
+    for (lines, remedy) in cases {
+        let file = format!("id = 3\nlisten = '127.0.0.1:0'\n{lines}\n");
+        let error = toml::from_str::<Config>(&file).unwrap_err();
+        let printed = format!("{error} {error:?}");
+        assert!(printed.contains(remedy) && !printed.contains(KEY), "{printed}");
+    }
+
+    let error = yaml_serde::from_str::<Config>(&format!("id = 3\nsecret = \"{SECRET}\"\n")).unwrap_err();
+    assert!(!error.to_string().contains(SECRET), "{error}");
+}
+
+#[test]
+fn a_mistake_shows_its_key_and_its_line_but_no_secret() {
+    for mistake in ["tombstone_tll = \"60s\"", "tombstone_ttl = 60", "state_bytes_max = \"1X\""] {
+        let file = file_in_the_guide().replace("tombstone_ttl = \"60s\"", mistake);
+        let error = toml::from_str::<Config>(&file).unwrap_err();
+        assert!(error.to_string().contains("line 9") && error.to_string().contains(mistake), "{error}");
+
+        let printed = format!("{error} {error:?}");
+        assert!(!printed.contains(SECRET) && !printed.contains(KEY), "{printed}");
     }
 
     let config: Config = Loader::Toml.load(&every_group_setting().1).unwrap();
     assert!(!format!("{config:?}").contains(SECRET));
+}
 
-    let error = yaml_serde::from_str::<Config>(&format!("id = 3\nsecret = \"{SECRET}\"\n")).unwrap_err();
-    assert!(!error.to_string().contains(SECRET), "{error}");
+#[test]
+fn a_wrong_secret_file_is_rejected_and_is_not_printed() {
+    let digits = "31415926";
+    let utf_16 = digits.repeat(8).bytes().flat_map(|byte| [byte, 0]).collect();
+    let mut cases = vec![
+        ("key_file", digits.repeat(4).into_bytes()),
+        ("accept_key_files", format!("+{}", &digits.repeat(8)[1..]).into_bytes()),
+    ];
+    let two_lines = format!("{digits}\n{digits}\n").into_bytes();
+    for contents in [b"\n".to_vec(), vec![0xff; 32], utf_16, two_lines, digits.repeat(10_000).into_bytes()] {
+        for field in ["secret_file", "accept_secret_files", "key_file", "accept_key_files"] {
+            cases.push((field, contents.clone()));
+        }
+    }
+
+    for (field, contents) in cases {
+        let file = file_with(contents);
+        let value = if field.ends_with("files") { json!([file.path()]) } else { json!(file.path()) };
+        let error = Loader::Toml.load::<Config>(&group_file(&json!({ field: value }))).unwrap_err();
+        assert!(error.contains(field) && !error.contains(digits), "{field}: {error}");
+    }
 }
 
 #[tokio::test]
 async fn the_secrets_and_keys_of_a_file_take_effect() {
     let key = std::array::from_fn(|index| u8::try_from(index).unwrap());
     let in_code = |secret| Config::new(1, "127.0.0.1:0", secret);
+    let from_windows = file_with(format!("\u{feff}{SECRET} \r\n"));
     let cases = [
-        (json!({ "key": KEY }), in_code(SECRET).encrypt(key)),
-        (json!({ "accept_secrets": ["old"] }), in_code("old").accept_secret(SECRET)),
-        (json!({ "accept_keys": [KEY] }), in_code(SECRET).encrypt(key).accept_plaintext()),
-        (json!({ "key": KEY, "accept_plaintext": true }), in_code(SECRET).accept_key(key)),
+        (json!({ "secret_file": from_windows.path() }), in_code(SECRET)),
+        (json!({ "key_file": KEY_FILE }), in_code(SECRET).encrypt(key)),
+        (json!({ "accept_secret_files": [OLD_SECRET_FILE] }), in_code("old").accept_secret(SECRET)),
+        (json!({ "accept_key_files": [KEY_FILE] }), in_code(SECRET).encrypt(key).accept_plaintext()),
+        (json!({ "key_file": KEY_FILE, "accept_plaintext": true }), in_code(SECRET).accept_key(key)),
     ];
     for (more, other) in cases {
         let (member, _) = Member::start(Loader::Toml.load(&group_file(&more)).unwrap()).await.unwrap();
@@ -133,15 +200,14 @@ async fn the_secrets_and_keys_of_a_file_take_effect() {
 
 #[test]
 fn the_file_in_the_guide_is_read() {
-    let toml = block(include_str!("../docs/guide.md"), "toml");
-    let toml = toml.replace("SECRET", SECRET).replace("KEY", KEY);
+    let toml = file_in_the_guide();
     let yaml = format!(
         "\
 id: 3
 listen: 0.0.0.0:9301
 advertise: 10.0.0.3:9301
-secret: {SECRET}
-key: {KEY}
+secret_file: {SECRET_FILE}
+key_file: {KEY_FILE}
 gossip:
   preset: wan
   tombstone_ttl: 60s

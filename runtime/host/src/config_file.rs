@@ -2,7 +2,7 @@
 
 use quorate_machine::{
     config_file::{Optional, Table},
-    settings::FileDuration,
+    settings::{FileDuration, FileSize},
 };
 use quorate_wire::frame;
 use serde::{Deserialize, Deserializer};
@@ -13,19 +13,19 @@ use crate::Limits;
 #[derive(Debug, Default, Deserialize)]
 #[serde(default, deny_unknown_fields, expecting = "a table of limits")]
 pub struct LimitsFile {
-    record_bytes_max: Optional<u32>,
-    message_bytes_max: Optional<u32>,
-    frame_bytes_max: Optional<u32>,
+    record_bytes_max: Optional<FileSize<u32>>,
+    message_bytes_max: Optional<FileSize<u32>>,
+    frame_bytes_max: Optional<FileSize<u32>>,
     peer_queue_messages_max: Optional<usize>,
-    peer_queue_bytes_max: Optional<usize>,
+    peer_queue_bytes_max: Optional<FileSize<usize>>,
     inbox_messages_max: Optional<usize>,
-    inbox_bytes_max: Optional<u32>,
+    inbox_bytes_max: Optional<FileSize<u32>>,
     commands_max: Optional<usize>,
     inputs_per_turn_max: Optional<usize>,
     turn_max: Optional<FileDuration>,
-    journal_queue_bytes_max: Optional<usize>,
-    journal_backlog_bytes_max: Optional<usize>,
-    checkpoint_bytes_min: Optional<u64>,
+    journal_queue_bytes_max: Optional<FileSize<usize>>,
+    journal_backlog_bytes_max: Optional<FileSize<usize>>,
+    checkpoint_bytes_min: Optional<FileSize<u64>>,
     connections_max: Optional<usize>,
     handshake_max: Optional<FileDuration>,
     backoff_min: Optional<FileDuration>,

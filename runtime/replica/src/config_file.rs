@@ -3,7 +3,7 @@
 use quorate_machine::{
     NodeId,
     config_file::{Optional, Table},
-    settings::FileDuration,
+    settings::{FileDuration, FileSize},
 };
 use quorate_quorum::FileVoters;
 use quorate_raft::{ConfigFile as RaftFile, Voters};
@@ -19,20 +19,20 @@ pub struct ConfigFile {
     commands_max: Optional<usize>,
     give_up_after: Optional<FileDuration>,
     retry_after: Optional<FileDuration>,
-    snapshot_log_bytes_min: Optional<u64>,
-    snapshot_piece_bytes: Optional<usize>,
+    snapshot_log_bytes_min: Optional<FileSize<u64>>,
+    snapshot_piece_bytes: Optional<FileSize<usize>>,
     persistent: Table<PersistentFile>,
 }
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 struct PersistentFile {
-    trailing_log_bytes: Optional<u64>,
-    archive_bytes_max: Optional<u64>,
+    trailing_log_bytes: Optional<FileSize<u64>>,
+    archive_bytes_max: Optional<FileSize<u64>>,
     sync_interval: Optional<FileDuration>,
-    stream_bytes_per_second: Optional<u64>,
+    stream_bytes_per_second: Optional<FileSize<u64>>,
     stream_timeout: Optional<FileDuration>,
-    backlog_bytes_max: Optional<u64>,
+    backlog_bytes_max: Optional<FileSize<u64>>,
     sessions_max: Optional<u32>,
 }
 

@@ -13,7 +13,7 @@ pub use yaml_serde;
 use self::every_type::tables;
 pub use self::{
     durations::{assert_durations_are_exact, assert_errors_show_the_form},
-    every_type::{check, check_table, durations_as_text},
+    every_type::{check, check_table, durations_as_text, sizes_as_text},
     loaders::{Flattened, LOADERS, Loader},
 };
 

@@ -1,6 +1,10 @@
 //! Reads a [`Config`] from a configuration file.
 
-use quorate_machine::{NodeId, config_file::Optional, settings::FileDuration};
+use quorate_machine::{
+    NodeId,
+    config_file::Optional,
+    settings::{FileDuration, FileSize},
+};
 use serde::{Deserialize, Deserializer};
 
 use super::config::Config;
@@ -12,7 +16,7 @@ struct ConfigFile {
     id: Optional<NodeId>,
     vote_timeout: Optional<FileDuration>,
     resend_after: Optional<FileDuration>,
-    share_bytes_max: Optional<usize>,
+    share_bytes_max: Optional<FileSize<usize>>,
     open_max: Optional<usize>,
     forget_at_once: Optional<bool>,
     cooperative_termination: Optional<bool>,

@@ -3,7 +3,10 @@
 use alloc::{collections::BTreeMap, sync::Arc, vec::Vec};
 use core::{fmt, time::Duration};
 
-use quorate_machine::{NodeId, settings::FileDuration};
+use quorate_machine::{
+    NodeId,
+    settings::{FileDuration, FileSize},
+};
 use serde::{
     Deserialize, Deserializer, Serialize, Serializer,
     de::{Error, SeqAccess, Unexpected, Visitor, value::SeqAccessDeserializer},
@@ -41,17 +44,17 @@ struct Given {
     #[serde(default, deserialize_with = "present")]
     digest_interval: Option<FileDuration>,
     #[serde(default, deserialize_with = "present")]
-    payload_bytes_max: Option<usize>,
+    payload_bytes_max: Option<FileSize<usize>>,
     #[serde(default, deserialize_with = "present")]
-    batch_bytes_max: Option<usize>,
+    batch_bytes_max: Option<FileSize<usize>>,
     #[serde(default, deserialize_with = "present")]
-    repair_bytes_max: Option<usize>,
+    repair_bytes_max: Option<FileSize<usize>>,
     #[serde(default, deserialize_with = "present")]
     window_max: Option<u64>,
     #[serde(default, deserialize_with = "present")]
-    store_bytes_max: Option<usize>,
+    store_bytes_max: Option<FileSize<usize>>,
     #[serde(default, deserialize_with = "present")]
-    snapshot_bytes_max: Option<usize>,
+    snapshot_bytes_max: Option<FileSize<usize>>,
     #[serde(default, deserialize_with = "present")]
     members_max: Option<usize>,
     #[serde(default, deserialize_with = "present")]
@@ -114,17 +117,19 @@ impl<'de> Deserialize<'de> for Config {
         if let Some(FileDuration(interval)) = given.digest_interval {
             config.digest_interval = interval;
         }
-        config.payload_bytes_max = given.payload_bytes_max.unwrap_or(config.payload_bytes_max);
-        config.repair_bytes_max = given.repair_bytes_max.unwrap_or(config.repair_bytes_max);
+        config.payload_bytes_max = given.payload_bytes_max.map_or(config.payload_bytes_max, usize::from);
+        config.repair_bytes_max = given.repair_bytes_max.map_or(config.repair_bytes_max, usize::from);
         config.window_max = given.window_max.unwrap_or(config.window_max);
-        config.snapshot_bytes_max = given.snapshot_bytes_max.unwrap_or(config.snapshot_bytes_max);
+        config.snapshot_bytes_max = given.snapshot_bytes_max.map_or(config.snapshot_bytes_max, usize::from);
         config.members_max = given.members_max.unwrap_or(config.members_max);
 
         // The default of each of these follows the settings before it.
-        let origins_max = config.default_origins_max(given.batch_bytes_max, given.store_bytes_max);
+        let batch_bytes_max = given.batch_bytes_max.map(usize::from);
+        let store_bytes_max = given.store_bytes_max.map(usize::from);
+        let origins_max = config.default_origins_max(batch_bytes_max, store_bytes_max);
         config.origins_max = given.origins_max.unwrap_or(origins_max);
-        config.batch_bytes_max = given.batch_bytes_max.unwrap_or(config.default_batch_bytes_max());
-        config.store_bytes_max = given.store_bytes_max.unwrap_or(config.default_store_bytes_max());
+        config.batch_bytes_max = batch_bytes_max.unwrap_or(config.default_batch_bytes_max());
+        config.store_bytes_max = store_bytes_max.unwrap_or(config.default_store_bytes_max());
 
         config.check().map_err(D::Error::custom)?;
         Ok(config)

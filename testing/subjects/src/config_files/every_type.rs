@@ -14,7 +14,7 @@ fn encode<T: Serialize>(value: &T) -> Vec<u8> {
     postcard::to_vec(value).unwrap()
 }
 
-/// All loaders read the file alike, an unknown field at any depth is an error, and every duration may be text.
+/// All loaders read the file alike, an unknown field at any depth is an error, and every duration and size may be text.
 pub fn check<T: Serialize + DeserializeOwned>(file: &Value) {
     let name = type_name::<T>();
     let value: T = serde_json::from_value(file.clone()).unwrap();
@@ -49,7 +49,7 @@ pub fn check_table<T: Serialize + DeserializeOwned>(file: &Value) {
 }
 
 fn assert_is_read(name: &str, load: Load, loader: Loader, file: &Value, expected: &[u8]) {
-    for file in [file, &durations_as_text(file)] {
+    for file in [file, &durations_as_text(file), &sizes_as_text(file)] {
         assert_eq!(load(loader, file).as_deref(), Ok(expected), "{name}, {loader:?}: {file}");
     }
 }
@@ -82,6 +82,22 @@ pub fn durations_as_text(value: &Value) -> Value {
         return format!("{duration:?}").into();
     }
     table.iter().map(|(key, value)| (key.clone(), durations_as_text(value))).collect()
+}
+
+/// Writes each size with a unit.
+pub fn sizes_as_text(value: &Value) -> Value {
+    let Some(table) = value.as_object() else { return value.clone() };
+    let as_text = |name: &str, value: &Value| match value.as_u64() {
+        Some(bytes) if is_size(name) && bytes % 1_024 == 0 => format!("{}KiB", bytes / 1_024).into(),
+        Some(bytes) if is_size(name) => format!("{bytes} B").into(),
+        _ => sizes_as_text(value),
+    };
+    table.iter().map(|(name, value)| (name.clone(), as_text(name, value))).collect()
+}
+
+/// The length of an actor's name is a plain number, so that the clocks do not depend on `quorate-machine`.
+fn is_size(name: &str) -> bool {
+    name.contains("bytes") && name != "actor_bytes_max"
 }
 
 /// TOML has no null.

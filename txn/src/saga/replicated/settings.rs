@@ -4,7 +4,7 @@ use core::time::Duration;
 use quorate_machine::{
     NodeId,
     config_file::{Optional, Table},
-    settings::FileDuration,
+    settings::{FileDuration, FileSize},
 };
 use serde::{Deserialize, Deserializer, Serialize};
 
@@ -98,7 +98,7 @@ struct SettingsFile {
     running_max: Optional<usize>,
     sagas_max: Optional<usize>,
     remember_for: Optional<FileDuration>,
-    remember_bytes: Optional<usize>,
+    remember_bytes: Optional<FileSize<usize>>,
     remembered_max: Optional<usize>,
 }
 
