@@ -6,9 +6,7 @@ use quorate_machine::{Durable, Lab, Machine, NodeId, Tag, Time};
 
 use crate::{
     figure::Figure,
-    recording::{
-        Importance, InFlightMessage, Label, MessageKind, NodeView, Recording, duration_micros, micros,
-    },
+    recording::{Importance, InFlightMessage, Label, NodeView, Recording, micros},
 };
 
 /// The shortest election timeout of Raft and Paxos. The longest is twice as long.
@@ -117,32 +115,34 @@ impl<M: Durable> Context<'_, M> {
         self.world.recording.add_caption(self.now(), Some(self.node), importance, text.to_string());
     }
 
-    /// Calls a service on another node, with this round-trip time. Returns whether the service is reachable.
-    pub(crate) fn call_service(&mut self, service: NodeId, label: Label, round_trip: Duration) -> bool {
+    /// Sends a request to a service on another node. Returns whether the service is reachable.
+    pub(crate) fn call_service(&mut self, service: NodeId, label: Label, latency: Duration) -> bool {
         let is_cut = self.world.cut_links.contains(&(self.node, service));
         let is_connected = self.world.is_up(service) && !is_cut;
         let is_reachable = service == self.node || is_connected;
-        let now = micros(self.now());
-        let latency = duration_micros(round_trip) / 2;
 
-        let mut record = |from: NodeId, to: NodeId, sent, label| {
-            let message = InFlightMessage {
-                from: from.0,
-                to: to.0,
-                sent,
-                arrives: sent + latency,
-                is_lost: !is_reachable,
-                label,
-            };
-            self.world.recording.messages.push(message);
-        };
-
-        record(self.node, service, now, label);
-        if is_reachable {
-            record(service, self.node, now + latency, Label::new(MessageKind::Accept, "Done."));
-        }
-
+        self.world.recording.messages.push(InFlightMessage {
+            from: self.node.0,
+            to: service.0,
+            sent: micros(self.now()),
+            arrives: micros(self.now() + latency),
+            is_lost: !is_reachable,
+            label,
+        });
         is_reachable
+    }
+
+    /// Records the response to a request that [`call_service`](Self::call_service) has just sent.
+    pub(crate) fn record_response(&mut self, service: NodeId, label: Label, latency: Duration) {
+        let sent = self.now() + latency;
+        self.world.recording.messages.push(InFlightMessage {
+            from: service.0,
+            to: self.node.0,
+            sent: micros(sent),
+            arrives: micros(sent + latency),
+            is_lost: false,
+            label,
+        });
     }
 
     pub(crate) fn machine(&self) -> Option<&M> {

@@ -312,7 +312,7 @@ pub const LESSONS: &[Lesson] = &[
             ),
             moment(
                 FIRST,
-                "suspects a peer",
+                "suspects n9",
                 "The frozen n9 is only suspected so far. The suspicion spreads by gossip, and n9 has a few seconds to refute it.",
             ),
             moment(

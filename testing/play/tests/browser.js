@@ -11,8 +11,12 @@ const overlap = (a, b) => a.left < b.right && b.left < a.right && a.top < b.bott
 const press = (key, repeat) => !document.activeElement.dispatchEvent(new KeyboardEvent('keydown', { key, repeat, bubbles: true, cancelable: true }));
 const beginLesson = wanted => begin(LESSONS.findIndex(({ name }) => name === wanted));
 
+/** Only a small phone may need to scroll to a request or fault. */
+const isSmall = innerHeight < 600;
+
 function checkControls() {
   for (const control of every(':is(header, footer) :is(button, select, input), #note')) {
+    if (isSmall && $('actions').contains(control)) control.scrollIntoView({ block: 'nearest', inline: 'nearest' });
     const { x, y, width, height } = box(control);
     const isOnTop = control.contains(document.elementFromPoint(x + width / 2, y + height / 2));
     check(isOnTop && isInside(box(control), new DOMRect(0, 0, innerWidth, innerHeight)), `${control.id || control.textContent} is out of view`);
@@ -44,6 +48,13 @@ function checkLabels() {
   for (const table of every('table')) check(isInside(box(table), box(table.parentNode)), 'a log is cut off');
 }
 
+/** The first drawing, which is the network or a diagram, needs no scrolling. */
+function checkPicture() {
+  const [first] = every('.views svg').map(box).sort((a, b) => a.top - b.top);
+  const visible = Math.min(first.bottom, box(document.querySelector('main')).bottom) - first.top;
+  check(visible >= .75 * first.height, 'the controls hide the picture');
+}
+
 async function checkLesson({ stops: expected }, nth) {
   await begin(nth);
   for (const { note, caption } of expected) {
@@ -52,6 +63,7 @@ async function checkLesson({ stops: expected }, nth) {
     check(every('.caption').some(shown => shown.textContent.includes(caption)), `"${caption}" is not shown`);
     checkControls();
     checkLabels();
+    if (isSmall) checkPicture();
     $('play').click();
   }
   check($('about').textContent.startsWith(lesson.about), 'the explanation is gone');
@@ -159,6 +171,57 @@ async function checkHistory() {
   check(LESSONS[latest].name === 'ring', 'a link leads back to the lesson of another protocol');
 }
 
+/** Runs an action of the user, and waits for the recording that it requests. */
+async function perform(action) {
+  const original = load, loads = [];
+  load = until => loads.push(original(until));
+  action();
+  load = original;
+  await Promise.all(loads);
+}
+
+async function checkExport() {
+  await beginLesson('crash');
+  check(!$('save').disabled, 'a Raft scene cannot be exported');
+
+  const server = filmHere;
+  filmHere = () => Promise.reject(new Error('the server does not respond'));
+  await perform(DO.split);
+  check($('save').disabled, 'Export would save the previous scene');
+  jump(0);
+  check($('note').textContent.includes('does not respond'), 'the error disappears');
+
+  filmHere = server;
+  await load(2000);
+  check(!$('save').disabled, 'Export stays disabled');
+}
+
+async function checkPauseNotice() {
+  await beginLesson('crash');
+  await perform(() => act('read', 2));
+  advance(LENGTH);
+  check($('note').textContent.startsWith('Paused at'), 'no notice of the pause');
+  $('when').value = 100;
+  $('when').dispatchEvent(new Event('input'));
+  check(!$('note').textContent, 'the notice of a pause stays after the slider has moved');
+}
+
+async function checkRepeatedCrash() {
+  const names = () => scene.actions.map(([, name]) => name).filter(name => name !== 'timeouts').join();
+  await beginLesson('crash');
+  await perform(() => [1, 2].forEach(detail => $('power').dispatchEvent(new MouseEvent('click', { detail }))));
+  check(names() === 'crash', `a double click on Crash records ${names()}`);
+
+  await beginLesson('crash');
+  await perform(() => ['c', 'c'].forEach(key => press(key)));
+  check(names() === 'crash,restart', `two quick presses of C record ${names()}`);
+}
+
+async function checkEncodedUrl() {
+  await openUrl(encodeURIComponent('show=phi;nodes=3;1000:crash=1'));
+  check(every('.node').length === 3, 'a percent-encoded link is rejected');
+}
+
 async function checkAutoplay() {
   await begin(0);
   advance(LENGTH);
@@ -190,6 +253,10 @@ addEventListener('load', async () => {
     await checkLimit();
     await checkStoppedNodes();
     await checkLinkMenu();
+    await checkExport();
+    await checkPauseNotice();
+    await checkRepeatedCrash();
+    await checkEncodedUrl();
     await checkAutoplay();
     await checkUrls();
     await checkHistory();

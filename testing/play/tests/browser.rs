@@ -1,11 +1,11 @@
-//! Checks the page's layout, keys and URLs in Chromium, at the sizes of two laptops and a phone.
+//! Checks the page's layout, keys and URLs in Chromium, at the sizes of two laptops, a phone and two small ones.
 
 use std::{collections::BTreeMap, fs, path::Path};
 
 use quorate_play::{LESSONS, Scene, film, page};
 use quorate_subjects::browse;
 
-const SIZES: [(u32, u32); 3] = [(1366, 700), (1440, 790), (390, 664)];
+const SIZES: [(u32, u32); 5] = [(1366, 700), (1440, 790), (390, 664), (320, 568), (740, 340)];
 
 /// A scene in which the first observer of φ crashes.
 const PHI_SCENE: &str = "show=phi;nodes=3;1000:crash=1";

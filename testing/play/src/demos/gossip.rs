@@ -25,8 +25,12 @@ pub(crate) struct GossipDemo {
     updates: u32,
     /// The publisher and value of the latest update.
     latest: Option<(NodeId, Bytes)>,
-    /// The nodes that currently suspect a peer.
-    suspecting: BTreeSet<NodeId>,
+    /// The other nodes that have received the latest update, and have not discarded it.
+    receivers: BTreeSet<NodeId>,
+    /// Whether a node has discarded the update since it was published, or since its publisher returned.
+    is_update_discarded: bool,
+    /// For each node, the peers that it currently suspects.
+    suspects: BTreeMap<NodeId, BTreeSet<NodeId>>,
     /// For each node, the nodes that consider it dead.
     declared_dead_by: BTreeMap<NodeId, BTreeSet<NodeId>>,
 }
@@ -36,6 +40,10 @@ impl GossipDemo {
         self.latest
             .as_ref()
             .is_some_and(|(node, latest)| gossip.published(*node).any(|(_, value)| value == latest))
+    }
+
+    fn is_publisher(&self, id: NodeId) -> bool {
+        self.latest.as_ref().is_some_and(|(publisher, _)| *publisher == id)
     }
 
     /// Reports that this node has received the latest update, and how far the update has spread.
@@ -77,6 +85,41 @@ impl GossipDemo {
             context.add_caption(Importance::Major, format_args!("All other nodes now consider {dead} dead."));
         }
     }
+
+    /// Reports that this node discards the latest update, if it was published by the member that is gone.
+    fn report_discarded_update(&mut self, gone: NodeId, why: Why, context: &mut Context<'_, Gossip>) {
+        let id = context.node;
+        if !self.is_publisher(gone) {
+            return;
+        }
+        let had_update = self.receivers.remove(&id);
+        if !had_update {
+            return;
+        }
+
+        let importance = if self.is_update_discarded { Importance::Minor } else { Importance::Major };
+        self.is_update_discarded = true;
+
+        let state = if why == Why::Restarted { "has restarted" } else { "is considered dead" };
+        let text = format!(
+            "{gone} {state}, so {id} discards its update: a value lasts only as long as its publisher."
+        );
+        context.add_caption(importance, text);
+    }
+
+    /// Notes that a member is up, and reports if it was declared dead.
+    fn report_return(&mut self, member: NodeId, context: &mut Context<'_, Gossip>) {
+        let was_declared_dead = self.declared_dead_by.remove(&member).is_some();
+        if !was_declared_dead {
+            return;
+        }
+
+        if self.is_publisher(member) {
+            self.is_update_discarded = false;
+        }
+        let text = format!("{} learns that {member} is alive, and gossips that.", context.node);
+        context.world.context(member).add_caption(Importance::Major, text);
+    }
 }
 
 impl Demo for GossipDemo {
@@ -108,6 +151,8 @@ impl Demo for GossipDemo {
         self.updates += 1; // an unchanged value would not be disseminated
         let value = Bytes::from(self.updates.to_string());
         self.latest = Some((id, value.clone()));
+        self.receivers.clear();
+        self.is_update_discarded = false;
         context.submit(Command::Set { key: "news".into(), value: Some(value) });
     }
 
@@ -117,37 +162,55 @@ impl Demo for GossipDemo {
             Event::Set { node, value: Some(value), .. }
                 if node != id && self.latest == Some((node, value.clone())) =>
             {
+                self.receivers.insert(id);
                 self.report_dissemination(context);
             }
-            Event::Gone { id: dead, why: Why::Silent { by } } => self.report_death(dead, by, context),
-            Event::Up(member) => {
-                let was_declared_dead = self.declared_dead_by.remove(&member.id).is_some();
-                if was_declared_dead {
-                    let text = format!("{id} learns that {} is alive, and gossips that.", member.id);
-                    context.world.context(member.id).add_caption(Importance::Major, text);
+            Event::Gone { id: gone, why } => {
+                if let Why::Silent { by } = why {
+                    self.report_death(gone, by, context);
                 }
+                self.report_discarded_update(gone, why, context);
             }
+            Event::Up(member) => self.report_return(member.id, context),
             _ => {}
         }
     }
 
-    /// Reports the first node that has a suspicion. The others learn of it by gossip.
+    /// Reports the first running node that suspects a peer. The others learn of it by gossip.
     fn after_step(&mut self, context: &mut Context<'_, Gossip>) {
         let id = context.node;
-        if context.machine().is_none_or(|gossip| gossip.summary().suspects == 0) {
-            self.suspecting.remove(&id);
-            return;
+        let Some(gossip) = context.machine() else { return };
+        let suspects: BTreeSet<_> = gossip.suspects().map(|member| member.id).collect();
+
+        for suspect in &suspects {
+            let is_known = self
+                .suspects
+                .iter()
+                .any(|(node, known)| known.contains(suspect) && context.world.is_up(*node));
+            if !is_known {
+                let text =
+                    format!("{id} suspects {suspect}, which answers neither direct nor indirect probes.");
+                context.world.context(*suspect).add_caption(Importance::Major, text);
+            }
+        }
+        self.suspects.insert(id, suspects);
+    }
+
+    fn describe_step(&mut self, id: NodeId, before: &Gossip, after: &Gossip) -> Vec<(Importance, String)> {
+        let has_refuted = after.summary().counters.objections > before.summary().counters.objections;
+        if !has_refuted {
+            return Vec::new();
         }
 
-        let is_new = self.suspecting.insert(id);
-        if is_new && self.suspecting.len() == 1 {
-            let text = format!("{id} suspects a peer that answers neither direct nor indirect probes.");
-            context.add_caption(Importance::Major, text);
-        }
+        let text = format!(
+            "{id} learns that it is suspected or considered dead, and refutes that with a higher incarnation number."
+        );
+        vec![(Importance::Major, text)]
     }
 
     fn on_crash(&mut self, context: &mut Context<'_, Gossip>) {
-        self.suspecting.remove(&context.node);
+        self.suspects.remove(&context.node);
+        self.receivers.remove(&context.node);
         for informed in self.declared_dead_by.values_mut() {
             informed.remove(&context.node);
         }

@@ -8,6 +8,7 @@ use quorate_paxos::log::{Body, Command, Config, Entry, Event, Index, Log, Messag
 use quorate_quorum::Voters;
 
 use crate::{
+    catch_up::CatchUp,
     clients::{ClientRequest, Clients, REQUESTS},
     demo::{Context, Demo, ELECTION_TIMEOUT, utf8},
     figure::{CELLS_MAX, Figure},
@@ -17,6 +18,7 @@ use crate::{
 #[derive(Default)]
 pub(crate) struct PaxosDemo {
     clients: Clients,
+    catch_up: CatchUp,
     /// The last entry whose commit has a caption. A node delivers its entries again after a restart.
     announced: Index,
 }
@@ -78,6 +80,7 @@ impl Demo for PaxosDemo {
 
     fn on_crash(&mut self, context: &mut Context<'_, Log>) {
         self.clients.crash(context);
+        self.catch_up.on_crash(context.node);
     }
 
     fn figure(self, _: &[NodeId], _: Time) -> Option<Figure> {
@@ -168,6 +171,10 @@ impl Demo for PaxosDemo {
                 captions.push((Importance::Major, format!("A majority has accepted {value}: it is chosen.")));
             }
             self.announced = new.delivered;
+        }
+
+        if new.delivered >= self.announced {
+            captions.extend(self.catch_up.on_up_to_date(id, new.leader));
         }
         captions
     }

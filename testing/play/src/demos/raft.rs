@@ -8,6 +8,7 @@ use quorate_quorum::Voters;
 use quorate_raft::{Body, Builder, Command, Config, Entry, Event, Index, Message, RaftNode, Role, Status};
 
 use crate::{
+    catch_up::CatchUp,
     clients::{ClientRequest, Clients, REQUESTS},
     demo::{Context, Demo, ELECTION_TIMEOUT, utf8},
     figure::{CELLS_MAX, Figure},
@@ -19,6 +20,7 @@ const PRE_VOTE_REJECTED: &str = "Pre-vote rejected.";
 #[derive(Default)]
 pub(crate) struct RaftDemo {
     clients: Clients,
+    catch_up: CatchUp,
     /// The last entry whose commit has a caption. A node delivers its entries again after a restart.
     announced: Index,
     /// The number of recorded messages that `after_step` has seen.
@@ -120,6 +122,7 @@ impl Demo for RaftDemo {
 
     fn on_crash(&mut self, context: &mut Context<'_, RaftNode>) {
         self.clients.crash(context);
+        self.catch_up.on_crash(context.node);
     }
 
     fn figure(self, _: &[NodeId], _: Time) -> Option<Figure> {
@@ -235,6 +238,10 @@ impl Demo for RaftDemo {
                     .push((Importance::Major, format!("A majority has {value} on disk: it is committed.")));
             }
             self.announced = new.delivered;
+        }
+
+        if new.delivered >= self.announced {
+            captions.extend(self.catch_up.on_up_to_date(id, new.leader));
         }
         captions
     }

@@ -18,8 +18,8 @@ use crate::{
     recording::{Importance, Label, MessageKind, NodeView},
 };
 
-/// The round-trip time of a call to a bank.
-const ROUND_TRIP: Duration = Duration::from_millis(40);
+/// The latency of a call to a bank, in each direction.
+const LATENCY: Duration = Duration::from_millis(20);
 
 #[derive(Default)]
 pub(crate) struct SagaDemo {
@@ -103,7 +103,7 @@ impl SagaDemo {
         let is_reachable = context.call_service(
             bank,
             Label::data(&[format!("{amount:+}")], format!("Book {amount:+} (call {key}).")),
-            ROUND_TRIP,
+            LATENCY,
         );
         if !is_reachable {
             let text = format!("{id} cannot reach {bank}, so its call will time out.");
@@ -114,9 +114,16 @@ impl SagaDemo {
         let (report, reaction) = self.book(key, bank, amount);
         self.responses.insert(key, report.clone());
 
+        let response = if let Report::Failed(reason) = &report {
+            Label::new(MessageKind::Reject, format!("Rejected: {reason}."))
+        } else {
+            Label::new(MessageKind::Accept, "Done.")
+        };
+        context.record_response(bank, response, LATENCY);
+
         let text = format!("{bank} is asked to book {amount:+} (attempt {attempt}). It {reaction}.");
         context.add_caption(Importance::Major, text);
-        context.submit_after(ROUND_TRIP, Command::Report { key, report });
+        context.submit_after(2 * LATENCY, Command::Report { key, report });
     }
 
     /// Handles a call at its bank. Returns the response, and what the bank has done.

@@ -1,7 +1,7 @@
 // The diagram beside a network. Each function returns it for the current time.
 
 const $ = id => document.getElementById(id);
-const PHONE = matchMedia('(max-width: 50rem)');
+const PHONE = matchMedia('(max-width: 50rem), (max-height: 30rem)');
 const SAFETY = { memory: 'only in memory', disk: 'on disk, not known to be committed', final: 'committed' };
 const COLOURS = ['blue', 'orange', 'green', 'purple', 'red', 'faint'];
 const colour = id => `var(--${COLOURS[(id - 1) % COLOURS.length]})`;

@@ -33,6 +33,7 @@ async function load(until) {
     end = Math.min(until, limit());
     now = Math.min(now, end);
     if (!stages.length) build();
+    $('save').disabled = !films.some(film => film.plan);
     index();
     show();
     return true;
@@ -57,10 +58,11 @@ async function openScene(fragment) {
   $('actions').disabled = $('save').disabled = true;
   pause(false);
   explain();
-  let text = lesson?.scene;
+  let text;
   try {
-    if (!lesson && !fragment.includes('=')) throw new Error(`there is no lesson "${fragment}"`);
-    if (!lesson) await film(`${text = decodeURIComponent(fragment)};until=0`); // the server validates it
+    text = lesson?.scene ?? decodeURIComponent(fragment);
+    if (!text.includes('=')) throw new Error(`there is no lesson "${text}"`);
+    if (!lesson) await film(`${text};until=0`); // the server validates it
   } catch (error) {
     if (request === requests) reject(error instanceof URIError ? 'the URL is malformed' : error.message);
     return;
@@ -112,7 +114,6 @@ function build() {
     `${call[0].toUpperCase()}${call.slice(1)} `, write('kbd', {}, callOfKey(call[0]) === call ? call[0].toUpperCase() : ''))));
   $('who').replaceChildren(...all().map(id => write('option', { value: id }, `n${id}`)));
   $('actions').disabled = false;
-  $('save').disabled = !films.some(film => film.plan);
 }
 
 /** Finds the events and key moments of new recordings, and marks them on the timeline. */
@@ -259,6 +260,7 @@ function pause(pauses = true) {
 
 function jump(to) {
   pause();
+  if (!lesson && $('note').className !== 'error') setNote(''); // it was about the previous time
   now = Math.max(0, Math.min(to, end));
   speakAt = 0;
   const reached = stops.find(({ event }) => after(event.at) === now);
@@ -290,7 +292,6 @@ async function nextEvent() {
   jump(next ?? end);
   if (now >= limit()) stopAtLimit();
   else if (next === undefined) setNote(`Nothing has happened for ${Math.round(now - from)} ms.`, 'key');
-  else if (!lesson) setNote('');
 }
 
 // ---- The user's actions.
@@ -309,6 +310,7 @@ function branch(from = now) {
   history.replaceState({ latest, leftAt: now }, ''); // where the browser's Back button returns to
   [lesson, stops] = [undefined, []];
   now = end = from; // the rest of the recording is outdated
+  $('save').disabled = true; // and so is its fault schedule
   explain();
   history.pushState({ latest }, '', `#${format(`at=${Math.floor(now)}`)}`);
   pause(false);
@@ -347,7 +349,7 @@ function save() {
 }
 
 const DO = {
-  crash: () => act($('power').firstChild.data === 'Crash ' ? 'crash' : 'restart', chosen),
+  crash: () => act(isStopped(chosen) ? 'restart' : 'crash', chosen),
   freeze: () => act('freeze', chosen),
   isolate: () => cutOff([chosen]),
   link: () => toggle($('link').value),
@@ -387,7 +389,10 @@ document.addEventListener('keydown', event => {
 // Some browsers click the focused button when Space is released.
 document.addEventListener('keyup', event => { if (event.key === ' ' && shortcut(event)) event.preventDefault(); });
 
-for (const button of document.querySelectorAll('[data-do]')) button.addEventListener('click', () => DO[button.dataset.do]());
+// The second click of a double click would repeat a fault, or end it.
+for (const button of document.querySelectorAll('[data-do]')) {
+  button.addEventListener('click', ({ detail: clicks }) => { if (clicks <= 1) DO[button.dataset.do](); });
+}
 $('play').addEventListener('click', () => pause(playing));
 $('back').addEventListener('click', previousEvent);
 $('next').addEventListener('click', nextEvent);

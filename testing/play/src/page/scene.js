@@ -69,6 +69,13 @@ function cuts() {
   return cut;
 }
 
+/** Whether the actions so far have crashed or frozen a node. The recording may not have the latest ones yet. */
+function isStopped(id) {
+  const isAboutPower = ([at, name, value]) => at <= Math.ceil(now) && ['crash', 'freeze', 'restart'].includes(name) && Number(value) === id;
+  const [, name] = scene.actions.findLast(isAboutPower) ?? [];
+  return name === 'crash' || name === 'freeze';
+}
+
 /** The connected components of the network. */
 function sides(cut) {
   const left = new Set(all()), found = [];
