@@ -203,3 +203,35 @@ fn anomalies_of_transactions_are_drawn() {
     assert_eq!(levels.status.code(), Some(FAILURE));
     assert_contains(&stderr(&levels), "--html is for");
 }
+
+/// Only the search for an order finds this violation, so there is no anomaly to draw.
+#[test]
+fn the_page_of_a_stale_read_has_its_explanation() {
+    let files = Files::new();
+    let history = |read: u8| {
+        let text = format!(
+            "{{:process 0 :type :invoke :f :txn :value [[:w :<x> 1]]}}
+{{:process 0 :type :ok :f :txn :value [[:w :<x> 1]]}}
+{{:process 0 :type :invoke :f :txn :value [[:w :<x> 2]]}}
+{{:process 0 :type :ok :f :txn :value [[:w :<x> 2]]}}
+{{:process 1 :type :invoke :f :txn :value [[:r :<x> nil]]}}
+{{:process 1 :type :ok :f :txn :value [[:r :<x> {read}]]}}
+"
+        );
+        files.write("read.edn", text)
+    };
+    let out = files.name("why.html");
+
+    let fresh = output(&["check", "--model", "rw-register", "--html", &out, &history(2)]);
+    assert_contains(&stderr(&fresh), "no violation was found");
+    assert!(!files.path("why.html").exists());
+
+    let stale = output(&["check", "--model", "rw-register", "--html", &out, &history(1)]);
+    assert_eq!(stale.status.code(), Some(VIOLATION));
+    assert_eq!(stderr(&stale), "");
+
+    let page = files.read("why.html");
+    for part in ["<h1>not strict-serializable</h1>", "since it reads :&lt;x&gt; from T0", "T2 line 5"] {
+        assert_contains(&page, part);
+    }
+}
