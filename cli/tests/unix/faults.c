@@ -34,6 +34,14 @@ int fdatasync(int file) {
     return fsync(file);
 }
 
+int fsync(int file) {
+    if (access("no-syncs", F_OK) == 0) {
+        errno = EIO;
+        return -1;
+    }
+    return ((typeof(&fsync))dlsym(RTLD_NEXT, "fsync"))(file);
+}
+
 int clock_gettime(clockid_t clock, struct timespec *time) {
     static typeof(&clock_gettime) original;
     if (original == NULL) {

@@ -11,8 +11,8 @@ use rustix::{
 use crate::{
     command::set,
     common::{
-        METRICS_PORT_OFFSET, PEER_PORT_OFFSET, Process, assert_contains, eventually, free_ports, init,
-        quorate, start_single, wait_for_a_leader_among,
+        Files, METRICS_PORT_OFFSET, PEER_PORT_OFFSET, Process, assert_contains, eventually, free_ports, init,
+        output_of, quorate, start_single, wait_for_a_leader_among,
     },
 };
 
@@ -203,4 +203,22 @@ fn a_hung_check_of_the_data_directory_does_not_delay_a_stop() {
         || open(&format, OFlags::WRONLY | OFlags::NONBLOCK | OFlags::CLOEXEC, Mode::empty()).ok();
     let _writer = eventually("a check of the directory", open_writer);
     node.stop();
+}
+
+#[test]
+fn a_certificate_is_replaced_only_by_one_that_is_synced() {
+    let files = Files::new();
+    let directory = files.path("");
+    compile_library(&directory);
+    let certify = |days: &str| {
+        let mut command = quorate(&["certificate", "1=node-a", "--days", days]);
+        command.current_dir(&directory).env("LD_PRELOAD", "./faults.so");
+        output_of(command)
+    };
+    assert!(certify("30").status.success());
+    let old = files.read("certificates/node-1/tls.crt");
+
+    files.write("no-syncs", "");
+    assert!(!certify("60").status.success());
+    assert_eq!(files.read("certificates/node-1/tls.crt"), old);
 }
