@@ -42,6 +42,28 @@ fn names_of_processes_operations_and_executions_are_printed_escaped() {
 }
 
 #[test]
+fn no_message_has_a_bidirectional_control() {
+    let files = Files::new();
+    let name = "a\u{202e}b";
+    let nodes = files.write("nodes", name);
+    let named = files.write(name, history(&json!(0), "write", &["invoke", "ok"]));
+    let missing = files.name("no\u{202e}b");
+
+    for arguments in [
+        &[name][..],
+        &["ring", "place", &nodes, "--copies", name],
+        &["ring", "balance", &nodes],
+        &["check", "--model", "register", &named],
+        &["check", "--model", "register", &missing],
+    ] {
+        let result = output(arguments);
+        let printed = stdout(&result) + &stderr(&result);
+        assert_contains(&printed, "\\u202eb");
+        assert!(!printed.contains('\u{202e}'), "{arguments:?}: {printed:?}");
+    }
+}
+
+#[test]
 fn json_output_has_no_control_characters_and_keeps_the_name() {
     let files = Files::new();
     let file = files.write("input", history(&json!(0), NAME, &["invoke", "ok"]));

@@ -70,8 +70,7 @@ pub fn print_verdict(file: impl Display, verdict: impl Display) {
 /// Prints data for other programs unchanged, unless standard output is a terminal.
 pub fn print_data(lines: impl Display) {
     let text = lines.to_string();
-    let needs_escapes =
-        text.contains(|character: char| character.is_control() && !is_newline_or_tab(character));
+    let needs_escapes = text.contains(|character| is_control(character) && !is_newline_or_tab(character));
     if needs_escapes && io::stdout().is_terminal() {
         print(text);
     } else {
@@ -100,13 +99,27 @@ pub fn escaped(text: impl Display) -> String {
     escape(text.to_string(), |_| false)
 }
 
+/// Escapes a line of the log. The logger escapes what could control the terminal, and adds its own colors.
+fn escape_log(line: &[u8]) -> String {
+    escape(String::from_utf8_lossy(line).into_owned(), char::is_control)
+}
+
+/// Whether a character can control the terminal, or change how the text around it is shown without being visible
+/// itself. The zero-width joiner and non-joiner do not count, because emoji and several scripts need them.
+fn is_control(character: char) -> bool {
+    let is_bidirectional = matches!(character, '\u{61c}' | '\u{200e}' | '\u{200f}' | '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}');
+    let is_line_separator = matches!(character, '\u{2028}' | '\u{2029}');
+    let is_zero_width_space = matches!(character, '\u{200b}' | '\u{2060}' | '\u{feff}');
+    character.is_control() || is_bidirectional || is_line_separator || is_zero_width_space
+}
+
 fn is_newline_or_tab(character: char) -> bool {
     matches!(character, '\n' | '\t')
 }
 
 /// Uses the escapes of JSON, so that a JSON text keeps its meaning.
 fn escape(text: String, is_kept: fn(char) -> bool) -> String {
-    let is_escaped = |character: char| character.is_control() && !is_kept(character);
+    let is_escaped = |character: char| is_control(character) && !is_kept(character);
     if !text.contains(is_escaped) {
         return text;
     }
@@ -165,7 +178,15 @@ pub fn format_count(number: u64) -> String {
 mod tests {
     use std::time::Duration;
 
-    use super::{format_count, format_duration};
+    use super::{escaped, format_count, format_duration};
+
+    #[test]
+    fn invisible_controls_are_escaped_and_other_scripts_are_not() {
+        assert_eq!(escaped("a\u{202e}\u{2066}\u{61c}\u{2028}\u{200b}"), r"a\u202e\u2066\u061c\u2028\u200b");
+
+        let text = "缓存 e\u{301} שלום 👩\u{200d}💻";
+        assert_eq!(escaped(text), text);
+    }
 
     #[test]
     fn numbers_are_grouped() {

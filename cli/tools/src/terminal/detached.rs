@@ -8,6 +8,8 @@ use std::{
     time::Duration,
 };
 
+use super::escape_log;
+
 /// The most bytes that wait. A longer backlog is dropped, and the newest lines are kept.
 const BYTES_MAX: usize = 1 << 20;
 /// How long the end of the process may wait for a reader.
@@ -81,7 +83,7 @@ impl Detached {
 /// For the logger, which writes each event in one call.
 impl Write for &Detached {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        self.push(bytes);
+        self.push(escape_log(bytes).as_bytes());
         Ok(bytes.len())
     }
 
@@ -96,7 +98,19 @@ fn count_lines(lines: &[u8]) -> usize {
 
 #[cfg(test)]
 mod tests {
+    use std::io::Write as _;
+
     use super::{BYTES_MAX, Detached};
+
+    #[test]
+    fn the_log_keeps_its_colors_but_no_bidirectional_controls() {
+        let output = Detached::default();
+        (&output).write_all("\u{1b}[33mWARN a\u{202e}b\n".as_bytes()).unwrap();
+
+        let mut taken = Vec::new();
+        output.take(&mut taken);
+        assert_eq!(taken, b"\x1b[33mWARN a\\u202eb\n");
+    }
 
     #[test]
     fn an_unread_backlog_is_bounded_and_keeps_the_newest_line() {
