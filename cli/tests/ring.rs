@@ -368,6 +368,7 @@ fn lists_may_come_from_editors_spreadsheets_and_powershell() {
     for (name, text) in [
         ("marked.txt", "\u{feff}cache-1 weight=2\r\n缓存\r\n"),
         ("nodes.csv", "name,weight\ncache-1,2\n缓存,1\n"),
+        ("remarks.csv", "name,weight,Remarks\ncache-1,2,new disks\n缓存,1,\n"),
         ("mac.csv", "name,weight\rcache-1,2\r缓存,1"),
         ("german.csv", ";;\r\nWeight;;Host Name\r\n2;;cache-1\r\n;;缓存\r\n;;\r\n"),
         ("tabs.txt", "weight\tname\n2\t\"cache-1\"\n\t缓存\n"),
@@ -388,9 +389,24 @@ fn a_single_column_may_have_a_header_if_it_is_certainly_one() {
         ("export.txt", "#TYPE Selected.Node\r\n\"ComputerName\"\r\n\"a\"\r\n\"b\"\r\n"),
         ("export.csv", "\"ComputerName\"\r\n\"a\"\r\n\"b\"\r\n"),
         ("formatted.txt", "\nName\n----\na   \nb   \n\n"),
-        ("headless.csv", "a\nb\n"),
+        ("hosts.csv", "Host\na\nb\n"),
+        ("hosts.TSV", "hostname\na\nb\n"),
     ] {
         assert_eq!(placement(&lists.write(name, text)), placed, "{name}");
+    }
+}
+
+#[test]
+fn an_unknown_first_row_of_a_csv_file_is_neither_placed_nor_dropped() {
+    let lists = Files::new();
+    for (name, first) in [("nodes.csv", "Instance"), ("nodes.tsv", "node_id"), ("nodes.CSV", "cache-0")] {
+        let list = lists.write(name, format!("{first}\r\ncache-1\r\ncache-2\r\n"));
+        let rejected = output(&["ring", "place", &list, "key"]);
+        assert_eq!(rejected.status.code(), Some(BAD_INPUT), "{first}");
+        assert_contains(
+            &stderr(&rejected),
+            &format!("line 1: \"{first}\" is not a known header: begin the table"),
+        );
     }
 }
 
@@ -438,7 +454,7 @@ fn a_line_that_may_be_no_node_is_rejected() {
         ("name,in\na,x # old\n", "line 2: \"x # old\" may end in a comment"),
         ("name,in\n#N/A,x\n", "line 2: #N/A is the error of a formula"),
         ("name,in\na,System.Object[]\n", "is an array of PowerShell"),
-        ("#TYPE System.String\n\"Length\"\n\"7\"\n", "line 2: the header has \"Length\""),
+        ("#TYPE System.String\n\"Length\"\n\"7\"\n", "line 2: \"Length\" is not a known header"),
         ("Name\n----\ncache-eu-w...\n", "line 3: \"cache-eu-w...\" is cut off"),
         ("Name Weight In\n---- ------ --\na            2 x\n", "line 3: \"2 x\" is not aligned"),
     ] {

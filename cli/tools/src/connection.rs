@@ -2,7 +2,7 @@
 
 use std::{
     fmt::{self, Display},
-    fs, io,
+    io,
     path::{Path, PathBuf},
     time::Duration,
 };
@@ -62,7 +62,7 @@ impl Access {
 /// Reads the first password of a file. Nodes accept all passwords of their file, so a client can use the same
 /// file.
 fn first_password(file: &Path) -> Result<String, Problem> {
-    let bytes = fs::read(file).map_err(|error| Problem::new(error).in_file(file))?;
+    let bytes = text::read_secret(file)?;
     let parsed = Passwords::parse(&bytes).map_err(|error| text::not_text(file, error))?;
     for warning in parsed.warnings {
         terminal::eprint(format_args!("warning: {}: {warning}", file.display()));

@@ -3,13 +3,12 @@
 mod lines;
 
 use std::{
-    fs,
     io::{self, BufRead, BufReader, IsTerminal as _, Read},
     path::Path,
 };
 
 use encoding_rs_io::DecodeReaderBytesBuilder;
-use quorate_tls::text::{NotText, decode, decode_table};
+use quorate_tls::text::{self, NotText, PASSWORD_FILE_MIB_MAX, decode, decode_table};
 
 pub use self::lines::Lines;
 use crate::problem::{LineError, Problem};
@@ -17,16 +16,28 @@ use crate::problem::{LineError, Problem};
 /// The limit of a line of standard input, which keeps an endless one out of memory. It is that of a value in Redis.
 const LINE_BYTES_MAX: usize = 512 << 20;
 
+/// The size limit of a history, or of another text that has no lower one.
+const FILE_MIB_MAX: u64 = 2048;
+
 /// Reads a text file.
 pub fn open(file: &Path) -> Result<String, Problem> {
-    let bytes = fs::read(file).map_err(|error| Problem::new(error).in_file(file))?;
+    let bytes = read(file, FILE_MIB_MAX)?;
     decode(&bytes).map_err(|error| not_text(file, error))
 }
 
 /// Reads a text file that a spreadsheet may have saved.
-pub(crate) fn open_table(file: &Path) -> Result<String, Problem> {
-    let bytes = fs::read(file).map_err(|error| Problem::new(error).in_file(file))?;
+pub(crate) fn open_table(file: &Path, mib_max: u64) -> Result<String, Problem> {
+    let bytes = read(file, mib_max)?;
     decode_table(&bytes).map_err(|error| not_text(file, error))
+}
+
+/// Reads the bytes of a file with passwords or a secret.
+pub fn read_secret(file: &Path) -> Result<Vec<u8>, Problem> {
+    read(file, PASSWORD_FILE_MIB_MAX)
+}
+
+fn read(file: &Path, mib_max: u64) -> Result<Vec<u8>, Problem> {
+    text::read(file, mib_max).map_err(|error| Problem::new(error).in_file(file))
 }
 
 pub(crate) fn not_text(file: &Path, error: NotText) -> Problem {

@@ -1,7 +1,17 @@
-//! Decodes hand-edited files. The store and the `quorate` command share this, so that they agree on a password.
-//! It is not part of the stable API.
+//! Reads and decodes hand-edited files. The store and the `quorate` command share this, so that they agree on a
+//! password. It is not part of the stable API.
 
-use std::fmt;
+use std::{
+    fmt,
+    fs::File,
+    io::{self, ErrorKind, Read as _},
+    path::Path,
+};
+
+const MIB: usize = 1 << 20;
+
+/// The size limit of a file with passwords or a secret, in MiB.
+pub const PASSWORD_FILE_MIB_MAX: u64 = 1;
 
 /// The reason for a line with bytes that cannot be decoded.
 pub const NOT_UTF8: &str = "this is not UTF-8";
@@ -14,6 +24,41 @@ pub struct NotText {
     pub line: usize,
     /// What is wrong with it. This does not quote the line.
     pub reason: &'static str,
+}
+
+/// Reads a file, a pipe or a device of at most `mib_max` MiB.
+///
+/// # Errors
+/// [`ErrorKind::FileTooLarge`], or the system's error. A regular file that is too large is not read at all.
+pub fn read(path: &Path, mib_max: u64) -> io::Result<Vec<u8>> {
+    let bytes_max = mib_max * MIB as u64;
+    let too_large = || {
+        let message =
+            format!("this is larger than the limit of {mib_max} MiB: name another file, or shorten it");
+        io::Error::new(ErrorKind::FileTooLarge, message)
+    };
+
+    let file = File::open(path)?;
+    if file.metadata().is_ok_and(|metadata| metadata.len() > bytes_max) {
+        return Err(too_large());
+    }
+
+    // A pipe or a device has no size. One growing buffer would need twice the limit before the rejection.
+    let mut chunks = Vec::new();
+    let mut size = 0;
+    loop {
+        let mut chunk = Vec::with_capacity(MIB);
+        let chunk_size = (&file).take(MIB as u64).read_to_end(&mut chunk)?;
+        size += chunk_size as u64;
+        if size > bytes_max {
+            return Err(too_large());
+        }
+
+        chunks.push(chunk);
+        if chunk_size < MIB {
+            return Ok(chunks.concat());
+        }
+    }
 }
 
 /// Decodes UTF-8, or UTF-16 with a byte order mark. The mark is removed. Lines end in LF or CRLF.
@@ -115,7 +160,21 @@ impl fmt::Debug for Passwords {
 
 #[cfg(test)]
 mod tests {
-    use super::Passwords;
+    use std::io::ErrorKind;
+
+    use tempfile::NamedTempFile;
+
+    use super::{Passwords, read};
+
+    #[test]
+    fn a_file_may_be_as_large_as_its_limit() {
+        let file = NamedTempFile::new().unwrap();
+        file.as_file().set_len(1 << 20).unwrap();
+        assert_eq!(read(file.path(), 1).unwrap().len(), 1 << 20);
+
+        file.as_file().set_len((1 << 20) + 1).unwrap();
+        assert_eq!(read(file.path(), 1).unwrap_err().kind(), ErrorKind::FileTooLarge);
+    }
 
     #[test]
     fn each_line_is_a_password_unless_it_is_blank_or_a_comment() {

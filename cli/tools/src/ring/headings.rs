@@ -8,6 +8,8 @@ pub(super) enum Column {
     Name,
     Weight,
     Domains,
+    /// Text for people, which has no effect on the placement.
+    Remarks,
 }
 
 /// Headings of the names that are also likely names of nodes.
@@ -35,6 +37,9 @@ const NAME_HEADINGS: [&str; 17] = [
 
 const DOMAIN_HEADINGS: [&str; 4] = ["in", "zone", "domain", "location"];
 
+const REMARK_HEADINGS: [&str; 8] =
+    ["note", "notes", "remark", "remarks", "comment", "comments", "description", "descriptions"];
+
 impl Column {
     /// The column with this heading. Its case does not matter.
     pub(super) fn of(heading: &str) -> Option<Self> {
@@ -45,6 +50,8 @@ impl Column {
             Some(Self::Name)
         } else if is_in(&DOMAIN_HEADINGS) {
             Some(Self::Domains)
+        } else if is_in(&REMARK_HEADINGS) {
+            Some(Self::Remarks)
         } else {
             is_in(&["weight"]).then_some(Self::Weight)
         }
@@ -57,11 +64,6 @@ fn is_spelled(known: &str, heading: &str) -> bool {
         Some((start, end @ ("name" | "address"))) => known.strip_suffix(end) == Some(start),
         _ => known == heading,
     }
-}
-
-/// Whether the text is a heading of the names, and unlikely to be a name itself.
-pub(super) fn is_name_heading(text: &str) -> bool {
-    Column::of(text) == Some(Column::Name) && !is_ambiguous(text)
 }
 
 fn is_ambiguous(text: &str) -> bool {

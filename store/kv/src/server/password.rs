@@ -3,7 +3,7 @@
 #![allow(clippy::disallowed_types, reason = "all connections share the passwords, which may change")]
 
 use std::{
-    fmt, fs,
+    fmt,
     hash::Hasher as _,
     io,
     path::{Path, PathBuf},
@@ -11,7 +11,7 @@ use std::{
 };
 
 use quorate_machine::Seed;
-use quorate_tls::text::Passwords;
+use quorate_tls::text::{PASSWORD_FILE_MIB_MAX, Passwords, read};
 use siphasher::sip128::{Hasher128 as _, SipHasher24};
 use thiserror::Error;
 
@@ -38,7 +38,7 @@ struct State {
 #[derive(Debug, Error)]
 #[non_exhaustive]
 pub enum PasswordError {
-    /// The file cannot be read.
+    /// The file cannot be read, or is larger than 1 MiB.
     #[error("the password cannot be read: {}: {source}", path.display())]
     Unreadable {
         /// The file.
@@ -72,17 +72,17 @@ impl Password {
 
     /// Reads a file with one password per line. All are valid, so a password can be rotated without downtime.
     ///
-    /// The file is UTF-8, or UTF-16 with a byte order mark. Blank lines, and those that begin
-    /// with `#`, are skipped with a warning.
+    /// The file is UTF-8, or UTF-16 with a byte order mark, and has at most 1 MiB. Blank lines, and those that
+    /// begin with `#`, are skipped with a warning.
     ///
-    /// The file is reloaded whenever a client authenticates. If it is missing or has no password, the
-    /// previous ones stay valid.
+    /// The file is reloaded whenever a client authenticates. If it is missing, too large or has no password,
+    /// the previous ones stay valid.
     ///
     /// # Errors
     /// [`PasswordError`]
     pub fn read(path: &Path) -> Result<Self, PasswordError> {
-        let text =
-            fs::read(path).map_err(|source| PasswordError::Unreadable { path: path.to_owned(), source })?;
+        let text = read(path, PASSWORD_FILE_MIB_MAX)
+            .map_err(|source| PasswordError::Unreadable { path: path.to_owned(), source })?;
         let password = Self { file: Some(path.into()), ..Self::new(&[]) };
         password.state().update(path, &text, password.hasher)?;
         Ok(password)
@@ -96,7 +96,7 @@ impl Password {
     fn reload(&self) {
         // Reading a pipe again could block.
         let Some(path) = self.file.as_deref().filter(|path| path.is_file()) else { return };
-        let Ok(text) = fs::read(path) else { return };
+        let Ok(text) = read(path, PASSWORD_FILE_MIB_MAX) else { return };
 
         let mut state = self.state();
         if state.file_hash == Some(hash(self.hasher, &text)) {
