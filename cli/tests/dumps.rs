@@ -63,7 +63,7 @@ fn a_restore_needs_all_nodes_with_the_same_dump_and_replaces_no_lost_disk() {
     nodes.running(1).wait_for("the new cluster waits for node 3");
 
     nodes.start_from(3, &other);
-    nodes.running(1).wait_for("node 3 and this node were not restored from the same dump");
+    nodes.running(1).wait_for("node 3 and this node were not restored with the same dump");
     nodes.wipe(3);
     nodes.start_from(3, &chosen);
     assert_value(&nodes, 3, "chosen");

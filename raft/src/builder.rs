@@ -152,7 +152,7 @@ impl Builder {
             }
         }
 
-        // A group of WALs without ids needs no record of that.
+        // The configured list names the WALs without ids.
         if initial.iter().chain([&parent.own]).all(|member| member.wal == WalId::ZERO) {
             initial.clear();
         }

@@ -8,13 +8,14 @@ use quorate_raft::{
 use quorate_subjects::raft::wals::restored_image;
 
 use crate::node::{
-    A, B, C, D, SECOND, add, builder, cluster, node, proposals, rejection, remove_and_add, wipe, writes,
+    A, B, C, D, SECOND, add, builder, cluster, listing, node, proposals, rejection, remove_and_add, wipe, writes,
 };
 
 /// Starts a node with a new WAL, which is empty or holds a backup.
 fn start(lab: &mut Lab<RaftNode>, id: NodeId, backup: Option<u64>) {
     let seed = Seed::from_parts(id.0, lab.now().as_nanos());
-    lab.replace_disk(id, backup.map_or_default(|backup| restored_image(id, backup, &seed)));
+    let list = if id == D { &[A, B, C, D][..] } else { &[A, B, C] };
+    lab.replace_disk(id, backup.map_or_default(|backup| restored_image(id, list, backup, &seed)));
     lab.start(id, builder(id)).unwrap();
     lab.run(2 * SECOND);
 }
@@ -108,6 +109,7 @@ pub(crate) fn an_addition_waits_until_a_restored_wal_is_emptied() {
     assert!(writes(&mut lab, A, "x"));
     assert_eq!(node(&lab, A).members().wal(D), None);
     assert_eq!(node(&lab, A).last_ignored().map(|ignored| ignored.reason), Some(IgnoreReason::Restored));
+    assert_eq!(rejection(&mut lab, A, &Command::ChangeMembership(vec![add(D)])), Refusal::Restored { node: D });
 
     lab.replace_disk(D, Image::default());
     lab.start(D, builder(D)).unwrap();
@@ -133,4 +135,25 @@ fn an_empty_wal_gets_the_backup_from_its_cluster() {
     lab.run(2 * SECOND);
     remove_and_add(&mut lab, A, C);
     assert_eq!(lab.disk(C).unwrap().snapshot.as_ref().unwrap().parts(), backup.parts());
+}
+
+#[test]
+pub(crate) fn a_restart_with_a_shorter_list_creates_no_cluster() {
+    let mut lab = restored(&[A, B]);
+    for id in [A, B] {
+        lab.start(id, listing(id, &[A, B])).unwrap();
+    }
+    lab.run(2 * SECOND);
+    assert!(matches!(node(&lab, A).waiting(), Some(Waiting::InitialMember { node: C, .. })));
+}
+
+#[test]
+pub(crate) fn a_sole_restored_member_waits_for_the_request_of_its_driver() {
+    let mut lab = Lab::new();
+    lab.replace_disk(A, restored_image(A, &[A], 1, &Seed::from_parts(1, 0)));
+    lab.start(A, listing(A, &[A])).unwrap();
+    assert!(!writes(&mut lab, A, "x"));
+
+    lab.submit(A, Command::NewCluster);
+    assert!(writes(&mut lab, A, "x"));
 }

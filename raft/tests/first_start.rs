@@ -4,13 +4,13 @@
 use std::sync::mpsc;
 
 use quorate_raft::{
-    Body, Builder, Change, Command, Config, ConfigError, Durable as _, Event, Image, Lab, NodeId, RaftNode,
-    Record, RecordError, RecoverError, Refusal, Seed, Time, Voters,
+    Body, Builder, Change, Command, Config, ConfigError, Durable as _, Effect, Event, Image, Lab, Message, NodeId, RaftNode,
+    Record, RecordError, RecoverError, Refusal, Seed, Stepper, Time, Voters,
 };
 use quorate_subjects::raft::create_cluster;
 
 use crate::node::{
-    A, B, C, D, MILLI, add, builder, cluster, listing, node, outcome, proposals, rejection, upgraded_cluster,
+    A, B, C, D, MILLI, add, builder, cluster, listing, message, node, outcome, proposals, rejection, upgraded_cluster,
     wipe, writes,
 };
 
@@ -200,6 +200,54 @@ pub(crate) fn a_wal_with_the_id_zero_records_its_owner_at_its_next_start() {
     lab.replace_disk(B, lab.disk(C).unwrap().clone());
     let error = lab.start(B, builder(B)).unwrap_err();
     assert!(matches!(error, RecoverError::OtherNode { id: B, found: C, .. }), "{error:?}");
+}
+
+/// The leader's message arrives before the first wake-up, and has a membership that names the WAL of `D`.
+#[test]
+pub(crate) fn a_wal_with_the_id_zero_survives_a_crash_after_each_record_of_its_next_start() {
+    for by_snapshot in [false, true] {
+        let mut lab = upgraded_cluster(|builder| builder.configure(|config| config.log_keep_entries = 0));
+        lab.start(D, builder(D)).unwrap();
+        let mut disk = Image { identity: None, ..lab.disk(C).unwrap().clone() };
+        lab.lose(|_, to, _| to == C);
+        lab.submit(A, Command::ChangeMembership(vec![add(D)]));
+        lab.run(100 * MILLI);
+
+        let leader = node(&lab, A).status();
+        let mut messages: Vec<_> = lab.lost().into_iter().filter(|(from, ..)| *from == A).map(|lost| lost.2).collect();
+        if by_snapshot {
+            lab.submit(A, Command::Compact { upto: leader.delivered, state: "state".into() });
+            lab.run(MILLI);
+            messages = chunks_of(&lab, A, C);
+        }
+
+        let start = |disk: &Image| builder(C).start(disk.clone(), Seed::from_parts(9, 0), Time::ZERO);
+        let mut restarted = Stepper::new(start(&disk).unwrap());
+        for message in messages {
+            restarted.receive(Time::ZERO, A, message);
+        }
+        while let Some(effect) = restarted.poll(Time::ZERO) {
+            let Effect::Persist { record, .. } = effect else { continue };
+            RaftNode::absorb(&mut disk, record).unwrap();
+            assert_eq!(start(&disk).err(), None);
+        }
+        assert!(start(&disk).unwrap().members().wal(D).is_some(), "by snapshot: {by_snapshot}");
+    }
+}
+
+/// The messages that carry the leader's snapshot.
+fn chunks_of(lab: &Lab<RaftNode>, leader: NodeId, to: NodeId) -> Vec<Message> {
+    let mut chunks = Vec::new();
+    node(lab, leader).checkpoint(&mut |record| {
+        if let Record::Part { last, part, bytes } = record {
+            chunks.push((last, part, bytes));
+        }
+    });
+
+    let parts = u32::try_from(chunks.len()).unwrap();
+    let term = node(lab, leader).status().term;
+    let bodies = chunks.into_iter().map(|(last, part, bytes)| Body::Snapshot { last, part, parts, bytes, round: 0 });
+    bodies.map(|body| message(lab, leader, to, term, body)).collect()
 }
 
 #[test]

@@ -93,10 +93,10 @@ pub(crate) fn a_group_that_has_run_keeps_its_identity() {
 }
 
 #[test]
-fn a_group_of_an_upgraded_cluster_stores_no_identity() {
+fn a_group_of_an_upgraded_cluster_has_the_id_zero() {
     let mut lab = group(&upgraded_cluster(|builder| builder), &[A, B, C]);
     assert!(writes(&mut lab, A, "x"));
-    assert_eq!(lab.disk(A).unwrap().identity, None);
+    assert_eq!(lab.disk(A).unwrap().identity, Some(quorate_raft::Identity::unrecorded(A)));
 }
 
 /// A fleet can pass a message to a new group before its first wake-up.

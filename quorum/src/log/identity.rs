@@ -34,9 +34,10 @@ pub struct Identity {
     pub own: Peer,
     /// How far it is on its way into a cluster.
     pub stage: Stage,
-    /// That cluster, from [`Stage::Pledged`] on. In [`Stage::Restored`], a hash that stands for the backup.
+    /// That cluster, from [`Stage::Pledged`] on. In [`Stage::Restored`], a hash of the backup and the initial members.
     pub cluster: ClusterId,
-    /// The initial members of that cluster, sorted by id, if this WAL is one of them. Otherwise empty.
+    /// The initial members of that cluster, sorted by id, if this WAL is one of them. Otherwise empty. In
+    /// [`Stage::Restored`], their WALs are not known yet, and have the id zero.
     pub initial: Vec<Peer>,
 }
 
@@ -97,9 +98,12 @@ impl Identity {
         Self { own, stage: Stage::Admitted, cluster: ClusterId::of(&[own]), initial: alloc::vec![own] }
     }
 
-    /// The identity of a new WAL that holds a backup. The number `backup` is the same for each of its copies.
-    pub fn restored(node: NodeId, backup: u64, seed: &Seed) -> Self {
-        Self { stage: Stage::Restored, cluster: ClusterId(backup), ..Self::empty(node, seed) }
+    /// The identity of a new WAL that holds a backup. The number `backup` is the same for each of its copies. The
+    /// sorted `list` of initial members is recorded too, so that a restart with a shorter one creates no cluster.
+    pub fn restored(node: NodeId, list: &[NodeId], backup: u64, seed: &Seed) -> Self {
+        let initial: Vec<Peer> = list.iter().map(|&node| Peer { node, wal: WalId::ZERO }).collect();
+        let cluster = ClusterId(Rng::new(backup).fork(ClusterId::of(&initial).0).draw());
+        Self { stage: Stage::Restored, cluster, initial, ..Self::empty(node, seed) }
     }
 
     /// The identity of a WAL that has records, but none of an identity.

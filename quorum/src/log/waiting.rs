@@ -23,10 +23,10 @@ pub enum Waiting {
         /// One whose list differs from this node's.
         node: NodeId,
     },
-    /// A new cluster cannot be created, because its initial members were not all restored from the same backup.
+    /// A new cluster cannot be created, because its initial members were not all restored with the same backup and list.
     #[non_exhaustive]
     OtherBackup {
-        /// One that has another backup than this node. Or only one of the two has a backup.
+        /// One that has another backup or list than this node. Or only one of the two has a backup.
         node: NodeId,
     },
     /// This node was restored from a backup, so it can only create a new cluster. But it hears a member of an existing one.
@@ -76,22 +76,22 @@ impl fmt::Display for Waiting {
             ),
             Self::OtherBackup { node } => write!(
                 f,
-                "node {} and this node were not restored from the same backup, which all initial members need: stop the \
-                 one that lacks the right backup, empty its write-ahead log (WAL) and its state, and restore it",
+                "node {} and this node were not restored with the same backup and the same list of initial members: stop \
+                 the one that is wrong, empty its write-ahead log (WAL) and its state, and restore it",
                 node.0
             ),
             Self::Restored { node } => write!(
                 f,
                 "this node was restored from a backup, but node {} belongs to an existing cluster. To join that cluster, \
                  empty this node's write-ahead log (WAL) and its state, and start it without the backup. To replace that \
-                 cluster, stop all its nodes",
+                 cluster, stop all its nodes, and restore each initial member into an empty WAL",
                 node.0
             ),
             Self::Interrupted { node } => write!(
                 f,
                 "node {} and this node expect different clusters, because a write-ahead log (WAL) or a list of members \
                  has changed during the first start: undo that change, or, if the cluster has never served, first stop all \
-                 initial members, then empty their WALs, and create it again",
+                 initial members, then empty their WALs, and create or restore it again",
                 node.0
             ),
             Self::Addition => f.write_str(

@@ -5,7 +5,7 @@
 //!    id. It pledges that id, once, if it has been asked for a new cluster or a peer has pledged the same.
 //! 3. It is admitted once all others have pledged that id, or one of them shows that it has been admitted.
 //! 4. Any other WAL is admitted by the first message that is addressed to it, which a membership must have named.
-//! 5. A WAL that holds a backup pledges unasked, but only with WALs that hold the same one. Rule 4 does not admit it.
+//! 5. A WAL that holds a backup pledges only with WALs that hold the same one, and unasked if there are any. Rule 4 does not admit it.
 //!
 //! The protocol sends the [`Hello`]s, writes the records, and names the WALs in its memberships.
 
@@ -37,7 +37,7 @@ pub struct Hello {
     pub wal: WalId,
     /// Its stage.
     pub stage: Stage,
-    /// Its cluster, from [`Stage::Pledged`] on. In [`Stage::Restored`], a hash that stands for the backup.
+    /// Its cluster, from [`Stage::Pledged`] on. In [`Stage::Restored`], a hash of the backup and the initial members.
     pub cluster: ClusterId,
     /// A hash of the ids of the initial members that the sender lists, or zero once it is admitted.
     pub list: u64,
@@ -87,7 +87,7 @@ pub struct Admission {
     has_changed: bool,
     /// How many records of it are not durable yet.
     unsynced: usize,
-    /// The initial members, sorted: those of the pledge, or else the configured ones.
+    /// The initial members, sorted: those of the pledge or the restore, or else the configured ones.
     list: Vec<NodeId>,
     /// The latest report of each peer, sorted by node.
     heard: Vec<Heard>,
@@ -126,8 +126,8 @@ impl Admission {
     ) -> Self {
         let is_recorded = stored.is_some();
         let identity = stored.unwrap_or_else(assume);
-        let pledged: Vec<NodeId> = identity.initial.iter().map(|member| member.node).collect();
-        let list = if pledged.is_empty() { list.to_vec() } else { pledged };
+        let recorded: Vec<NodeId> = identity.initial.iter().map(|member| member.node).collect();
+        let list = if recorded.is_empty() { list.to_vec() } else { recorded };
 
         Self {
             identity,
@@ -240,7 +240,9 @@ impl Admission {
 
         if self.identity.stage == Stage::Empty {
             self.enter(Stage::Requested);
-            self.advance(now);
+        }
+        if self.identity.stage < Stage::Pledged {
+            self.pledge(now);
         }
         Ok(())
     }
@@ -249,9 +251,9 @@ impl Admission {
         match self.identity.stage {
             // The request was a mistake. If it stayed, it could create a second cluster at any later start.
             Stage::Requested if self.members(now).next().is_some() => self.enter(Stage::Empty),
-            Stage::Restored | Stage::Empty | Stage::Requested => self.pledge(now),
+            Stage::Restored | Stage::Empty | Stage::Requested if self.is_wanted(now) => self.pledge(now),
             Stage::Pledged if self.is_founded(now) => self.enter(Stage::Admitted),
-            Stage::Pledged | Stage::Admitted => {}
+            Stage::Restored | Stage::Empty | Stage::Requested | Stage::Pledged | Stage::Admitted => {}
         }
     }
 
@@ -260,14 +262,13 @@ impl Admission {
         self.has_changed = true;
     }
 
+    fn is_wanted(&self, now: Time) -> bool {
+        let is_pledged_by_peer = self.reports(now).any(|(_, hello)| hello.stage == Stage::Pledged);
+        self.is_requested() || is_pledged_by_peer
+    }
+
     /// Rule 2.
     fn pledge(&mut self, now: Time) {
-        let is_pledged_by_peer = self.reports(now).any(|(_, hello)| hello.stage == Stage::Pledged);
-        let is_wanted = self.is_requested() || is_pledged_by_peer;
-        if !is_wanted {
-            return;
-        }
-
         let Ok(initial) = self.initial_members(now) else { return };
         let cluster = ClusterId::of(&initial);
         if self.objector(now, cluster).is_some() {
@@ -279,9 +280,10 @@ impl Admission {
         self.enter(Stage::Pledged);
     }
 
-    /// A restore is the operator's request for a new cluster.
-    const fn is_requested(&self) -> bool {
-        matches!(self.identity.stage, Stage::Requested | Stage::Restored)
+    /// A restore is the operator's request for a new cluster. But a sole initial member has no peer to ask whether it has
+    /// lost the WAL of a cluster that has grown since. Its driver listens for that cluster, and then makes the request.
+    fn is_requested(&self) -> bool {
+        self.identity.stage == Stage::Requested || (self.backup().is_some() && self.list.len() > 1)
     }
 
     /// The backup with which this WAL waits for a new cluster.
@@ -296,17 +298,17 @@ impl Admission {
             return Err(Waiting::Addition);
         }
 
+        // A peer that has pledged has compared the backups of the WALs in its pledge.
+        let differs = |hello: &Hello| hello.bound_to().is_none() && hello.backup() != self.backup();
+        if let Some(node) = self.others().find(|node| self.report_of(now, *node).is_some_and(differs)) {
+            return Err(Waiting::OtherBackup { node });
+        }
+
         let list = self.list_hash();
         let has_other_list =
             |node: &NodeId| self.report_of(now, *node).is_some_and(|hello| hello.list != list);
         if let Some(node) = self.others().find(has_other_list) {
             return Err(Waiting::OtherList { node });
-        }
-
-        // A peer that has pledged has compared the backups of the WALs in its pledge.
-        let differs = |hello: &Hello| hello.bound_to().is_none() && hello.backup() != self.backup();
-        if let Some(node) = self.others().find(|node| self.report_of(now, *node).is_some_and(differs)) {
-            return Err(Waiting::OtherBackup { node });
         }
 
         let mut initial = alloc::vec![own];
@@ -485,9 +487,10 @@ impl Admission {
         self.has_other_wal(now, member) && !self.report_of(now, member.node).is_some_and(is_admitted)
     }
 
-    /// Whether `node` has just reported a WAL that holds a backup, and so cannot join an existing cluster.
-    pub fn has_restored_wal(&self, now: Time, node: NodeId) -> bool {
-        self.report_of(now, node).and_then(Hello::backup).is_some()
+    /// The WAL that `node` has just reported, if that holds a backup and so cannot join an existing cluster.
+    pub fn restored_wal_of(&self, now: Time, node: NodeId) -> Option<WalId> {
+        let hello = self.report_of(now, node)?;
+        (hello.stage == Stage::Restored).then_some(hello.wal)
     }
 
     /// What this node waits for, if it has no leader. An admitted one `has_lost_majority` if the voters that have not
@@ -496,7 +499,7 @@ impl Admission {
         match self.identity.stage {
             Stage::Restored => match self.members(now).next() {
                 Some((node, _)) => Some(Waiting::Restored { node }),
-                None => Some(self.why_no_pledge(now)),
+                None => self.is_requested().then(|| self.why_no_pledge(now)),
             },
             Stage::Empty | Stage::Requested => {
                 let standing = self.members(now).map(|(_, hello)| hello.standing).max();

@@ -7,8 +7,8 @@
 use quorate_machine::{Aside, NodeId, Tag, Time};
 
 use crate::{
+    command::Change,
     ignored::IgnoreReason,
-    membership::members::Members,
     message::{Body, Message},
     refusal::Refusal,
     shared::{
@@ -59,18 +59,21 @@ impl RaftNode {
         named.is_some_and(|named| self.admission.has_other_wal(self.clock.latest(), named))
     }
 
-    /// Whether `node` has just reported a WAL that holds a backup. For `quorate-replica`; not part of the public API.
+    /// Whether `node` has just reported a WAL that holds a backup, and so cannot join this cluster. For `quorate-replica`,
+    /// `quorate-service` and `quorate-kv`; not part of the public API.
     #[doc(hidden)]
     pub fn has_restored_wal(&self, node: NodeId) -> bool {
-        self.admission.has_restored_wal(self.clock.latest(), node)
+        // Right after a restore, an initial member's earlier report can still arrive.
+        let restored = self.admission.restored_wal_of(self.clock.latest(), node);
+        restored.is_some() && restored != self.members().wal(node)
     }
 
     /// Rejects the addition of a node whose WAL no membership may name. It would wait until that WAL is emptied.
-    pub(crate) fn check_added_wals(&self, members: &Members) -> Result<(), Refusal> {
-        for &node in members.addresses().keys() {
-            let is_added = !self.members().addresses().contains_key(&node);
-            if is_added && self.has_restored_wal(node) {
-                return Err(Refusal::Restored { node });
+    pub(crate) fn check_added_wals(&self, changes: &[Change]) -> Result<(), Refusal> {
+        for change in changes {
+            let (Change::AddVoter { id, .. } | Change::AddLearner { id, .. }) = *change else { continue };
+            if self.members().wal(id).is_none() && self.has_restored_wal(id) {
+                return Err(Refusal::Restored { node: id });
             }
         }
         Ok(())
@@ -170,9 +173,7 @@ impl RaftNode {
     }
 
     fn check_wal(&mut self, from: NodeId, hello: &Hello) {
-        // Right after a restore, an initial member's earlier report can still arrive.
-        let is_named = self.members().wal(from) == Some(hello.wal);
-        if self.has_restored_wal(from) && !is_named {
+        if self.has_restored_wal(from) {
             self.ignore(from, IgnoreReason::Restored);
         } else if hello.bound_to().is_some_and(|cluster| cluster != self.identity().cluster) {
             self.ignore(from, IgnoreReason::OtherCluster);

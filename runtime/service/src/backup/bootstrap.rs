@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, path::Path, sync::Arc};
 use quorate_host::begin_from;
 use quorate_journal::{Folder, Journal, Limits, ReadOnlyFolder, restore};
 use quorate_machine::{NodeId, Seed, Ticket, Time};
-use quorate_raft::{Builder, Identity, Image, Index, LogId, RaftNode, Record, Term};
+use quorate_raft::{Builder, Identity, Image, Index, LogId, RaftNode, Record, Stage, Term};
 use quorate_replica::checks::first_records;
 use quorate_wire::Postcard;
 
@@ -80,11 +80,12 @@ pub(crate) fn write_records(
         Journal::open::<RaftNode, Postcard>(Arc::clone(folder), limits, recover, |_| {})?;
 
     for (mut record, ticket) in records.into_iter().zip(1..) {
-        // A log keeps the id from an interrupted attempt, but this attempt may have another backup.
+        // A log keeps the id from an interrupted attempt.
         if let Record::Identity(identity) = &mut record
             && let Some(earlier) = &earlier
         {
-            *identity = Identity { cluster: identity.cluster, ..earlier.clone() };
+            let is_restored = identity.stage == Stage::Restored;
+            *identity = if is_restored { Identity { own: earlier.own, ..identity.clone() } } else { earlier.clone() };
         }
         journal.persist::<_, Postcard>(Some(Ticket(ticket)), record)?;
     }

@@ -50,21 +50,22 @@ impl fmt::Display for Waiting {
             ),
             Reason::OtherBackup { node, .. } => write!(
                 f,
-                "node {} and this node were not restored from the same dump, which all initial members need: stop the one \
-                 that lacks the right dump, empty its data directory, and start it with --restore",
+                "node {} and this node were not restored with the same dump and the same --peer options: stop the one \
+                 that is wrong, empty its data directory, and start it with --restore",
                 node.0
             ),
             Reason::Restored { node, .. } => write!(
                 f,
                 "this node was restored from a dump, but node {} belongs to an existing cluster. To join that cluster, \
-                 empty this node's data directory, and start it without --restore. To replace that cluster, stop all its nodes",
+                 empty this node's data directory, and start it without --restore. To replace that cluster, stop all \
+                 its nodes, and restore each initial member into an empty directory",
                 node.0
             ),
             Reason::Interrupted { node, .. } => write!(
                 f,
                 "node {} and this node expect different clusters, because a data directory or --peer has changed during \
                  the first start: undo that change, or, if the cluster has never served, first stop all initial \
-                 members, then empty their directories, start them, and run `quorate init` again",
+                 members, then empty their directories, and repeat the first start, with --restore or `quorate init` as before",
                 node.0
             ),
             Reason::Addition => write!(

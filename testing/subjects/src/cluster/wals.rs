@@ -35,6 +35,9 @@ const REPAIR: u64 = 1;
 /// forever, so the pause must outlast the outcome timeout and one interval between liveness checks.
 const PAUSE: Range<Duration> = Duration::from_secs(24)..Duration::from_secs(30);
 
+/// The disk of a node that is restored with this list of initial members, from the backup with this number.
+pub(super) type RestoredImage = fn(NodeId, &[NodeId], u64, &Seed) -> Image;
+
 /// The log with a register service and an operator on each node.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Cluster;
@@ -51,7 +54,7 @@ struct Scene {
     is_upgraded: bool,
     /// The ids whose second directory is the one that runs in the end, as bits.
     ends_on_second: u64,
-    /// Whether the first WAL of node 1 holds a backup, in place of getting `NewCluster`. Each list has node 1 then, too.
+    /// Whether the first WAL of node 1 holds a backup, in place of getting `NewCluster`.
     is_restored: bool,
 }
 
@@ -202,7 +205,7 @@ impl Subject for Cluster {
             0 => scene.ids().collect(),
             1 if id != NodeId(1) => vec![NodeId(1), id],
             2 => vec![NodeId(1)],
-            3 if !scene.all_request && !scene.is_restored => vec![NodeId(2)],
+            3 if !scene.all_request => vec![NodeId(2)],
             _ => scene.initial(),
         };
         super::setup(id, &list, plan, app.service.durable())
@@ -225,7 +228,9 @@ impl Subject for Cluster {
         if let Some(backup) = scene.backup_of(node, &mut rng)
             && let Some(restored_image) = super::RESTORED_IMAGE
         {
-            return restored_image(scene.id_of(node), backup, &Seed::from_parts(rng.draw(), 0));
+            let id = scene.id_of(node);
+            let list = if id.0 < scene.count { scene.initial() } else { scene.ids().collect() };
+            return restored_image(id, &list, backup, &Seed::from_parts(rng.draw(), 0));
         }
         if scene.begins_upgraded(node) { image_with_id_zero() } else { Image::default() }
     }

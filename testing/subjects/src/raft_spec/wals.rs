@@ -32,7 +32,7 @@ impl Spec {
         if let Some((stage, cluster)) = node.stage.replace((identity.stage, identity.cluster)) {
             rule("a WAL withdraws only a request", identity.stage >= stage || stage == Stage::Requested)?;
             rule("a WAL pledges once", stage < Stage::Pledged || identity.cluster == cluster)?;
-            if stage < Stage::Pledged && !identity.initial.is_empty() {
+            if stage < Stage::Pledged && identity.stage >= Stage::Pledged && !identity.initial.is_empty() {
                 self.pledge(identity, stage, step)?;
             }
             if stage < Stage::Admitted && identity.stage == Stage::Admitted {
@@ -112,7 +112,7 @@ impl Spec {
             if let Some(before) = self.member(log, node) {
                 rule("a member keeps its WAL", after == Some(before))?;
             } else if let Some(after) = after {
-                let is_founder = self.on_disk.get(&after).is_some_and(|it| !it.initial.is_empty());
+                let is_founder = self.on_disk.get(&after).is_some_and(|it| it.stage >= Stage::Pledged);
                 rule("a leader names no restored WAL", is_founder || !self.backups.contains_key(&after))?;
                 rule(
                     "a leader names the WAL that has responded",

@@ -3,7 +3,7 @@
 #[path = "../../cluster/wals.rs"]
 mod common;
 
-use quorate_machine::{Effect, EffectOf, NodeId, Rng, Seed};
+use quorate_machine::{Effect, EffectOf, NodeId, Rng};
 use quorate_paxos::{
     identity::{Identity, Peer, Stage, WalId},
     log::{Body, Command, Config as Setup, Event, Image, Index, Log, Message, Role, Waiting},
@@ -25,7 +25,7 @@ const fn changing() -> super::Cluster {
 }
 
 /// A Paxos log is restored only on a sole voter.
-const RESTORED_IMAGE: Option<fn(NodeId, u64, &Seed) -> Image> = None;
+const RESTORED_IMAGE: Option<common::RestoredImage> = None;
 
 const fn adapt_plan(_: &mut Plan) {}
 
