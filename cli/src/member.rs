@@ -47,7 +47,7 @@ pub(crate) struct Options {
 enum Action {
     /// Show the members, their lag and last contact, and the progress of a membership change
     List(Nodes),
-    /// Add a node that was started with `quorate serve --join`, or change the address of a member
+    /// Add a node that was started with `quorate serve --join`, or give a member the new address at which it runs
     Add {
         /// Node id
         id: u64,
@@ -227,7 +227,7 @@ impl Change {
             };
 
             // The change may have begun although its reply was lost.
-            if cluster.fetch_view().await.is_ok_and(|view| self.is_reflected_in(&view)) {
+            if cluster.fetch_view().await.is_ok_and(|view| self.has_begun_in(&view)) {
                 return Ok(());
             }
             if Instant::now() >= give_up_at {
@@ -275,6 +275,13 @@ impl Change {
     /// completes.
     fn is_reflected_in(&self, view: &View) -> bool {
         self.adds.is_none_or(|id| view.will_have(id)) && self.removes.is_none_or(|id| !view.will_have(id))
+    }
+
+    /// Like [`is_reflected_in`](Self::is_reflected_in), but a member that is to move must have its new address, which is the
+    /// last argument.
+    fn has_begun_in(&self, view: &View) -> bool {
+        let address = self.words.last().map_or("", String::as_str);
+        self.is_reflected_in(view) && self.adds.is_none_or(|id| view.has_address(id, address))
     }
 
     fn cancel_hint(&self) -> String {

@@ -1,6 +1,6 @@
 //! Finds the right node among those that the user has named, and sends it an operator's commands.
 
-use std::time::Duration;
+use std::{io::ErrorKind, time::Duration};
 
 use tokio::{
     task::JoinSet,
@@ -9,7 +9,7 @@ use tokio::{
 
 use super::{POLL_INTERVAL, view::View};
 use crate::{
-    connection::{Connection, Credentials},
+    connection::{CallError, Connection, Credentials},
     info::{self, NodeInfo},
     problem::Problem,
     reply::Reply,
@@ -39,6 +39,8 @@ pub(super) struct Node {
     address: String,
     connection: Connection,
     view: View,
+    /// The errors of the addresses that failed while this node was searched for.
+    failures: Vec<String>,
 }
 
 impl Cluster {
@@ -56,7 +58,7 @@ impl Cluster {
     /// Connects to the node with this id.
     pub(super) async fn node(&self, id: u64) -> Result<Node, Problem> {
         let node = self.find(move |view| view.node == id, SEARCH_MAX.min(self.timeout)).await?;
-        if node.view.node == id { Ok(node) } else { Err(not_found(id)) }
+        if node.view.node == id { Ok(node) } else { Err(node.advise_on(id, not_found(id))) }
     }
 
     /// Connects to the leader. Waits for an election.
@@ -64,7 +66,7 @@ impl Cluster {
         let node = self.find(|view| view.leads, self.timeout).await?;
         match node.view.leader {
             _ if node.view.leads => Ok(node),
-            Some(id) => Err(not_found(id).append(", and it is the leader")),
+            Some(id) => Err(node.advise_on(id, not_found(id).append(", and it is the leader"))),
             None => Err(Problem::new("no reachable node knows a leader").hint(node.view.why_no_leader())),
         }
     }
@@ -75,8 +77,8 @@ impl Cluster {
     }
 
     /// Asks all nodes concurrently, and returns the first one whose view is wanted, without waiting for nodes
-    /// that hang. Each address is polled for `poll_for`, on a new connection each time. If no view is wanted by
-    /// then, returns the node with the latest view.
+    /// that hang. Each address is polled for `poll_for`, on a new connection each time, even if it refuses
+    /// connections. If no view is wanted by then, returns the node with the latest view.
     async fn find(
         &self,
         is_wanted: impl Fn(&View) -> bool + Copy + Send + 'static,
@@ -89,10 +91,16 @@ impl Cluster {
             let timeout = self.timeout;
             queries.spawn(async move {
                 loop {
-                    match Node::identify(&address, &credentials, timeout).await {
-                        Ok(node) if !is_wanted(&node.view) && started_at.elapsed() < poll_for => {}
-                        Ok(node) => return Ok(node),
-                        Err(reason) => return Err(format!("{address}: {reason}")),
+                    let opened = Connection::open(&address, &credentials, timeout).await;
+                    let may_be_starting = matches!(&opened, Err(CallError::Connect(error)) if error.kind() == ErrorKind::ConnectionRefused);
+                    let outcome = match opened {
+                        Ok(connection) => Node::identify(&address, connection).await,
+                        Err(error) => Err(error.to_string()),
+                    };
+
+                    let may_change = outcome.as_ref().map_or(may_be_starting, |node| !is_wanted(&node.view));
+                    if !may_change || started_at.elapsed() >= poll_for {
+                        return outcome.map_err(|reason| format!("{address}: {reason}"));
                     }
                     sleep(POLL_INTERVAL).await;
                 }
@@ -110,19 +118,29 @@ impl Cluster {
         }
 
         errors.sort();
-        nodes.into_iter().max_by_key(|node| node.view.rank()).ok_or_else(|| {
-            Problem::new(format!("no node responds ({})", errors.join("; ")))
-                .hint("--client ADDRESS says where the nodes are")
-        })
+        match nodes.into_iter().max_by_key(|node| node.view.rank()) {
+            Some(node) => Ok(Node { failures: errors, ..node }),
+            None => Err(Problem::new(format!("no node responds ({})", errors.join("; ")))
+                .hint("--client ADDRESS says where the nodes are")),
+        }
     }
 }
 
 impl Node {
-    async fn identify(address: &str, credentials: &Credentials, timeout: Duration) -> Result<Self, String> {
-        let mut connection =
-            Connection::open(address, credentials, timeout).await.map_err(|error| error.to_string())?;
+    async fn identify(address: &str, mut connection: Connection) -> Result<Self, String> {
         let view = fetch_view(&mut connection).await?;
-        Ok(Self { address: address.to_owned(), connection, view })
+        Ok(Self { address: address.to_owned(), connection, view, failures: Vec::new() })
+    }
+
+    /// Adds advice to a problem whose cause is that the search has not found node `id`.
+    fn advise_on(&self, id: u64, problem: Problem) -> Problem {
+        if self.failures.is_empty() {
+            return problem.hint(format!("name node {id} with --client"));
+        }
+
+        problem
+            .append(format_args!(" ({})", self.failures.join("; ")))
+            .hint(format!("is node {id} running? If it has another address, add that with --client"))
     }
 
     /// Sends `QUORATE MEMBERS` with these arguments.
@@ -137,7 +155,7 @@ impl Node {
                 let needs_leader = line.contains("ask it directly");
                 Err(ChangeError::Rejected(match self.view.leader {
                     Some(id) if needs_leader => {
-                        problem.hint(format!("node {id} is the leader: name it with --client"))
+                        self.advise_on(id, problem.append(format_args!("; node {id} is the leader")))
                     }
                     _ => problem,
                 }))
@@ -174,7 +192,7 @@ impl Node {
 }
 
 fn not_found(id: u64) -> Problem {
-    Problem::new(format!("node {id} responds at none of the addresses")).hint("name it with --client")
+    Problem::new(format!("node {id} responds at none of the addresses"))
 }
 
 async fn fetch_view(connection: &mut Connection) -> Result<View, String> {

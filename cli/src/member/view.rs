@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeSet, time::Duration};
 
+use quorate_host::Address;
 use serde::Serialize;
 
 use crate::{info::Waiting, terminal::format_count};
@@ -101,6 +102,12 @@ impl View {
     /// Whether this node is a member after the change.
     pub(super) fn will_have(&self, id: u64) -> bool {
         self.members.iter().any(|member| member.id == id && member.state != "leaving")
+    }
+
+    /// Whether this node has this address.
+    pub(super) fn has_address(&self, id: u64, address: &str) -> bool {
+        let address = address.parse::<Address>().ok();
+        self.members.iter().any(|member| member.id == id && member.address.parse().ok() == address)
     }
 
     /// Advice for a view without a leader.
