@@ -1,6 +1,6 @@
 //! `quorate init`: the first start of a cluster.
 
-use std::{fmt::Display, io::ErrorKind, process::ExitCode, time::Duration};
+use std::{convert::Infallible, fmt::Display, io::ErrorKind, process::ExitCode, time::Duration};
 
 use clap::Args;
 use tokio::time::{Instant, sleep};
@@ -20,7 +20,9 @@ Examples:
 
 Nodes with empty data directories wait until one of them gets this command. It needs all initial members, \
 names one that is missing, and returns when the cluster serves. After Ctrl-C, the nodes continue by themselves. \
-If the cluster exists, nothing changes, and the exit code is 1.
+If the cluster exists, nothing changes, and the exit code is 1. \
+A sole initial member first listens for a cluster that has grown from it, until it has run for a second plus its \
+election timeout.
 
 Do not run it automatically at each start. If all nodes had a wrong --data, or their disks were not mounted, it \
 would create a second, empty cluster.";
@@ -43,6 +45,7 @@ pub(crate) struct Options {
 pub(crate) const EXISTS: &str = "the cluster exists already";
 
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
+const PING_INTERVAL: Duration = Duration::from_secs(1);
 /// A first start with all members takes less time, so no reason is printed before this.
 const QUIET_FOR: Duration = Duration::from_secs(1);
 
@@ -61,16 +64,36 @@ pub(crate) async fn request(
     timeout: Duration,
 ) -> Result<Connection, Problem> {
     let mut connection = connect(address, credentials, timeout).await?;
-    match connection.call(&["QUORATE", "INIT"]).await {
+
+    // A sole initial member replies only after its election timeout, which may be longer than `timeout`.
+    let reply = tokio::select! {
+        reply = connection.call_within(Duration::MAX, &["QUORATE", "INIT"]) => reply,
+        Err(error) = keep_pinging(address, credentials, timeout) => Err(error),
+    };
+
+    match reply {
         Ok(Reply::Error(line)) => {
             let problem = Problem::new(line.strip_prefix("ERR ").unwrap_or(&line));
             match info::ask_on(&mut connection).await.ok().and_then(|info| info.waiting) {
-                Some(waiting) => Err(problem.hint(waiting.message)),
-                None => Err(problem),
+                // A node that waits for a new cluster would advise this command.
+                Some(waiting) if waiting.reason != "new_cluster" => Err(problem.hint(waiting.message)),
+                _ => Err(problem),
             }
         }
         Ok(_) => Ok(connection),
         Err(error) => Err(Problem::new(format!("{address}: {error}"))),
+    }
+}
+
+/// Returns once the node does not respond.
+async fn keep_pinging(
+    address: &str,
+    credentials: &Credentials,
+    timeout: Duration,
+) -> Result<Infallible, CallError> {
+    loop {
+        sleep(PING_INTERVAL).await;
+        Connection::open(address, credentials, timeout).await?.call(&["PING"]).await?;
     }
 }
 

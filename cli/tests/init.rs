@@ -6,7 +6,7 @@ use crate::{
     command::set,
     common::{
         Client, Files, METRICS_PORT_OFFSET, Nodes, Process, assert_contains, eventually, free_ports,
-        http_get, output, quorate, start_waiting, stderr, stdout, success,
+        http_get, output, output_of, quorate, start_waiting, stderr, stdout, success,
     },
     exit_code::FAILURE,
 };
@@ -78,6 +78,48 @@ fn init_fails_once_an_empty_node_finds_its_cluster() {
     assert_eq!(init.wait().code(), Some(FAILURE));
     init.wait_for("the cluster exists already");
     init.wait_for("quorate member replace-disk 3");
+}
+
+/// The remaining member has no leader, and its pauses between attempts to connect have reached their limit.
+#[test]
+fn init_on_a_wiped_sole_initial_member_finds_the_cluster_that_has_grown_from_it() {
+    let mut nodes = Nodes::new(1, &[]);
+    let init = ["init", "--client", &nodes.address(1)];
+    let metrics = nodes.client_port(2) + METRICS_PORT_OFFSET;
+    let failed_dials = || {
+        let page = http_get(metrics, "/metrics");
+        let count = page.lines().find_map(|line| line.strip_prefix("quorate_dials_failed_total "));
+        count.unwrap().parse::<u64>().unwrap()
+    };
+
+    // A joining node dials node 1 too, but is no sign of a cluster.
+    nodes.run(2, nodes.serve(2, [1, 2], &["--join", "--metrics", &metrics.to_string()]));
+    nodes.restart(1);
+    assert!(output(&init).status.success());
+    assert!(output_of(nodes.member(&format!("add 2 {}", nodes.peer_address(2)))).status.success());
+
+    let failed_before = failed_dials();
+    nodes.wipe(1);
+    eventually("the longest backoff", || (failed_dials() >= failed_before + 7).then_some(()));
+    nodes.restart(1);
+
+    let rejected = output(&init);
+    assert_eq!(rejected.status.code(), Some(FAILURE));
+    assert_contains(&stderr(&rejected), "the cluster exists already; nothing was changed. Its node 2");
+    assert_contains(&stderr(&rejected), "quorate member replace-disk");
+    assert!(!stderr(&rejected).contains(ADVICE), "{}", stderr(&rejected));
+
+    // That is the remedy for an operator who wants a new cluster.
+    nodes.kill(2);
+    eventually("a new cluster", || output(&init).status.success().then_some(()));
+}
+
+#[test]
+fn init_waits_for_a_node_that_listens_for_longer_than_the_timeout() {
+    let files = Files::new();
+    let port = free_ports(1);
+    let _node = start_waiting(files.path("n1"), port, &["--election-timeout=6s"]);
+    success("init", &["--client", &port.to_string(), "--timeout=4s"]);
 }
 
 #[test]

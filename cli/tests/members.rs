@@ -22,8 +22,8 @@ use quorate_sim::depth::is_full;
 
 use crate::{
     common::{
-        Client, METRICS_PORT_OFFSET, Nodes, Process, assert_contains, eventually, http_get, init, output,
-        output_of, stderr, stdout, success, wait_for_a_leader_among,
+        Client, METRICS_PORT_OFFSET, Nodes, Process, assert_contains, eventually, free_ports, http_get, init,
+        output, output_of, quorate, stderr, stdout, success, wait_for_a_leader_among,
     },
     exit_code::FAILURE,
 };
@@ -284,6 +284,69 @@ fn a_member_is_added_and_removed() {
     }
 }
 
+/// Grows a cluster from node 1 to two nodes. Node 1 knows the address of node 2 only from its log.
+fn grow_to_two() -> Nodes {
+    let mut nodes = Nodes::start_with(1, LOG);
+    start_joining(&mut nodes, 2, &[]);
+    change(&nodes, &format!("add 2 {}", nodes.peer_address(2)));
+    nodes
+}
+
+/// Starts a joining node with this id, but with the directory and the ports of node `place`.
+fn start_in_place_of(nodes: &Nodes, id: u16, place: u16) -> Process {
+    let contact = 3 - id;
+    let mut command =
+        quorate(&["serve", "--join", "--id", &id.to_string(), "--client", &nodes.address(place)]);
+    command.args(["--peer", &format!("{id}={}", nodes.peer_address(place))]);
+    command.args(["--peer", &format!("{contact}={}", nodes.peer_address(contact))]);
+    command.arg("--data").arg(nodes.data(place));
+
+    let node = Process::start(command);
+    node.wait_for("ready node=");
+    node
+}
+
+#[test]
+fn a_member_gets_no_address_at_which_it_does_not_respond() {
+    let mut nodes = grow_to_two();
+    start_joining(&mut nodes, 3, &[]);
+    let _duplicates = [start_in_place_of(&nodes, 1, 5), start_in_place_of(&nodes, 2, 6)];
+
+    for (words, place, expected_error) in [
+        ("add 2", 3, "the address is that of another node"),
+        ("add 1", 3, "the address is that of another node"),
+        ("add 2", 4, "start it at its new address first"),
+        ("replace 1 2", 4, "start it at its new address first"),
+        ("add 1", 5, "has the same id"),
+        ("add 2", 6, "has the same id"),
+    ] {
+        let rejected = output_of(nodes.member(&format!("{words} {}", nodes.peer_address(place))));
+        assert_eq!(rejected.status.code(), Some(FAILURE), "{words} with the address of {place}");
+        assert_contains(&stderr(&rejected), expected_error);
+    }
+    call(&nodes, 1, &["SET", "a", "1"], "OK");
+
+    // Another name of the same process is no mistake. The command would resolve this one itself.
+    for id in [1, 2] {
+        let name = nodes.peer_address(id).replace("127.0.0.1", "localhost");
+        call(&nodes, 1, &["QUORATE", "MEMBERS", "ADD", &id.to_string(), &name], "OK");
+    }
+    call(&nodes, 1, &["SET", "a", "2"], "OK");
+}
+
+/// The cluster has no leader until node 1 reaches node 2 again.
+#[test]
+fn a_member_of_a_cluster_of_two_can_move() {
+    let mut nodes = grow_to_two();
+    nodes.kill(2);
+    std::fs::rename(nodes.data(2), nodes.data(3)).unwrap();
+    let _moved = start_in_place_of(&nodes, 2, 3);
+
+    let address = nodes.peer_address(3);
+    assert_contains(&change(&nodes, &format!("add 2 {address}")), &address);
+    call(&nodes, 1, &["SET", "a", "1"], "OK");
+}
+
 /// A change that waits for a node continues after Ctrl-C, and can be cancelled.
 #[cfg(unix)]
 #[test]
@@ -530,6 +593,34 @@ fn the_view_of_a_lagging_node_does_not_count_as_a_reverted_change() {
 
     let reverted = add_with_views(&[before, in_progress, (9, true, false)]);
     assert_contains(&stderr(&reverted), "another change has reverted this one");
+}
+
+#[test]
+fn a_move_that_has_not_begun_is_requested_again() {
+    let view = |address: &str| {
+        let header = "node=1 leads=1 leader=1 term=1 changed-at=5 settled=1 log=9";
+        bulk(&format!("{header}\nid=2 state=member address={address}\n"))
+    };
+    let replies = vec![
+        view("old:1") + "-CLUSTERDOWN no leader\r\n",
+        view("old:1"),
+        view("old:1") + "+OK\r\n",
+        view("new:1"),
+    ];
+    assert_contains(&success("member", &["add", "2", "new:1", "--client", &reply_in_turn(replies)]), "new:1");
+}
+
+#[test]
+fn a_command_that_does_not_find_the_leader_names_the_address_that_failed() {
+    let follower = bulk("node=2 leads=0 leader=1 term=1 changed-at=5 settled=1 log=9\n");
+    let follower = reply_in_turn(vec![follower; 100]);
+    let leader = format!("127.0.0.1:{}", free_ports(1));
+    let find_leader = ["member", "transfer", "--timeout=2s", "--client", &follower, "--client", &leader];
+
+    let error = stderr(&output(&find_leader));
+    assert_contains(&error, &format!("it is the leader ({leader}: cannot connect: connection refused)"));
+    assert_contains(&error, "is node 1 running?");
+    assert_contains(&stderr(&output(&find_leader[..5])), "name node 1 with --client");
 }
 
 /// The recipe of the Kubernetes page, where all nodes have the same flags and the same list of peers.

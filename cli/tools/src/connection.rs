@@ -159,7 +159,15 @@ impl Connection {
     }
 
     pub async fn call<W: AsRef<[u8]>>(&mut self, words: &[W]) -> Result<Reply, CallError> {
-        let time_limit = self.time_limit;
+        self.call_within(self.time_limit, words).await
+    }
+
+    /// Like [`call`](Self::call), with another time limit.
+    pub async fn call_within<W: AsRef<[u8]>>(
+        &mut self,
+        time_limit: Duration,
+        words: &[W],
+    ) -> Result<Reply, CallError> {
         let exchange = async {
             self.send(words).await?;
             self.receive().await

@@ -108,6 +108,11 @@ impl DirectoryChecks {
         self.wal.subscribe()
     }
 
+    /// The directory for a handshake. Only a WAL with an id names it.
+    pub(crate) fn introduced_directory(&self) -> Option<FolderId> {
+        self.wal().has_id().then(|| self.folders.own())
+    }
+
     /// The incarnation for a handshake. With a stamp, it is above those of the lost directories.
     pub(crate) fn incarnation(&self, starts: u64) -> u64 {
         starts.saturating_add(self.lock().stamps.own.unwrap_or(0))
@@ -140,6 +145,11 @@ impl DirectoryChecks {
 
     /// Returns the trust in a peer after its notice. This blocks if the notice has something to store.
     pub(crate) fn on_notice(&self, peer: NodeId, notice: &Notice) -> io::Result<Trust> {
+        // Without a WAL id, nothing shows that an unlisted node is of the same cluster, so nothing is stored about it.
+        if self.lacks_members() && !self.wal().has_id() {
+            return Ok(Trust::Deferred);
+        }
+
         let trust = self.compare_clusters(peer, notice)?;
         if !matches!(trust, Trust::Accepted { .. }) {
             return Ok(trust);

@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 
 use crate::common::{Cluster, Node, Opened, wait_until};
-use quorate_host::{Address, Folder, FolderError, Network, OpenError};
+use quorate_host::{Address, Folder, FolderError, Network, OpenError, WrongAddress};
 use quorate_machine::{NodeId, Tag};
 
 /// Opens a node that knows no peers, and whose machine keeps the list of members.
@@ -53,6 +53,49 @@ async fn a_peer_can_be_added_moved_and_removed_while_the_host_runs() {
     wait_until("the second node to notice", || second.metrics.connections_closed() > 0).await;
     first.stop().await;
     second.stop().await;
+}
+
+#[tokio::test]
+pub(crate) async fn a_peer_is_unreachable_once_it_has_a_wrong_address() {
+    let mut cluster = Cluster::new(3);
+    let first = open_alone(&mut cluster, 1, [1, 2, 3]).start();
+    let [second, third] = [2, 3].map(|node| cluster.start(node));
+    connect(&first, 2, cluster.addresses[&NodeId(2)]).await;
+    wait_until("a connection", || first.metrics.connections_made() > 0).await;
+    assert!(!first.handle.unreachable().contains(&NodeId(2)));
+
+    connect(&first, 2, cluster.addresses[&NodeId(3)]).await;
+    wait_until("a rejection", || third.metrics.refused_target() > 0).await;
+    assert!(first.handle.unreachable().contains(&NodeId(2)));
+
+    for node in [first, second, third] {
+        node.stop().await;
+    }
+}
+
+#[tokio::test]
+pub(crate) async fn a_new_address_must_lead_to_the_member_itself() {
+    let mut cluster = Cluster::new(2);
+    let mut first = cluster.start(1);
+    let second = cluster.start(2);
+    first.write(1).await;
+    // A cluster with the same name and ids.
+    let mut other = Cluster::new(2);
+    let duplicates = [1, 2].map(|node| open_alone(&mut other, node, [1, 2]).start());
+
+    for (member, neighbor) in [(NodeId(1), NodeId(2)), (NodeId(2), NodeId(1))] {
+        let check =
+            async |address: SocketAddr| first.handle.check_move(member, &address.into()).await.unwrap();
+        assert_eq!(check(cluster.addresses[&member]).await, Ok(()));
+        assert!(matches!(check(cluster.addresses[&neighbor]).await, Err(WrongAddress::Absent { .. })));
+        assert!(matches!(check(other.addresses[&member]).await, Err(WrongAddress::Duplicate { .. })));
+    }
+    first.write(2).await;
+    assert_eq!(first.metrics.connections_lost(), 0);
+
+    for node in [first, second].into_iter().chain(duplicates) {
+        node.stop().await;
+    }
 }
 
 /// The third node was down when the first one joined, so only the second one knows both.

@@ -1,7 +1,7 @@
 //! Nodes whose write-ahead logs (WALs) have ids. Their state machines reject a lost directory, so the hosts let them talk,
 //! and store nothing that could keep the right directory out.
 
-use std::fs;
+use std::{fs, time::Duration};
 
 use quorate_host::{Wal, fixed_founders};
 use quorate_machine::{NodeId, Tag};
@@ -133,4 +133,21 @@ pub(crate) async fn an_unlisted_node_is_accepted_only_until_the_membership_is_kn
     first.handle.enter(|recorder, _| recorder.wal = Wal::InCluster(7)).await.unwrap();
     poll_until("the rejection", async || is_rejected()).await;
     stop_all([first, unlisted]).await;
+}
+
+/// The other node starts later, and sends no message.
+#[tokio::test]
+pub(crate) async fn a_sole_initial_member_waits_for_a_member_and_ignores_a_joining_node() {
+    let mut site = Site::new(2);
+    let founded_by_first = |node, wal| Launch { initial_members: vec![1], ..with_wal(node, wal) };
+    let first = site.start(founded_by_first(1, Wal::Waiting));
+    let joining = site.start(founded_by_first(2, Wal::Waiting));
+    let listened = soon("the end of the wait", first.handle.listen_for_cluster(Duration::from_secs(1))).await;
+    assert_eq!(listened, Ok(None));
+    joining.stop().await;
+
+    let member = site.start(founded_by_first(2, Wal::InCluster(7)));
+    let listened = soon("a member", first.handle.listen_for_cluster(Duration::MAX)).await;
+    assert_eq!(listened, Ok(Some(NodeId(2))));
+    stop_all([first, member]).await;
 }

@@ -332,3 +332,20 @@ fn a_node_returns_after_all_other_nodes_of_its_list_were_replaced() {
     write(&first, "with its vote");
     stop_all([&first, &fourth]);
 }
+
+/// The learner has no leader and starts no election, so its Raft node sends nothing.
+#[test]
+fn a_wiped_sole_initial_member_creates_no_second_cluster() {
+    let site = Site::new();
+    let learner = start_only(&site, 2, &[1]);
+    let first = start::<Memory>(&site, 1, &[1]);
+    retry(|| block_on(first.add_learner(2, site.address(2))).ok());
+    wait_until_ready(&learner);
+
+    wipe(&site, 1, &first);
+    let first = start_only(&site, 1, &[1]);
+    let error = block_on(first.new_cluster()).unwrap_err();
+    assert_eq!(error, Error::Refused(Refusal::ClusterExists));
+    assert!(error.to_string().contains("`Node::replace_disk`"), "{error}");
+    stop_all(&[first, learner]);
+}

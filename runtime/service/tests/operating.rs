@@ -144,8 +144,13 @@ fn a_removed_id_can_be_added_again_with_an_empty_directory() {
 #[test]
 fn a_sole_voter_does_not_wait_for_its_election_timeout() {
     let folder = tempfile::tempdir().unwrap();
-    let config = cluster(folder.path(), 1).remove(0).with_election_timeout(Duration::from_secs(3_600));
-    let node = start_node(config, Counter(0)).unwrap();
+    let config = cluster(folder.path(), 1).remove(0);
+    // The creation of the cluster does wait for it.
+    let node = start_node(config.clone(), Counter(0)).unwrap();
+    block_on(node.read(|_| ())).unwrap();
+    block_on(node.stop()).unwrap();
+
+    let node = start_node(config.with_election_timeout(Duration::from_secs(3_600)), Counter(0)).unwrap();
     // Otherwise the write would wait for an hour. The first calls may come before the node's first timer.
     assert!((0..10_000).any(|_| block_on(node.status()).unwrap().role != Role::Follower));
     assert_eq!(block_on(node.write(5)), Ok(5));

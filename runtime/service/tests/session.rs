@@ -83,6 +83,11 @@ fn start(site: &Site, id: u64) -> Node<Sessions<Count>> {
 
 /// A session on the leader of two nodes, whose follower is down.
 fn stalled_session(site: &Site) -> Session<Count> {
+    // The creation of the cluster waits for an election timeout, so it gets the usual one.
+    let founder = start_node(site.config(1, &[1]), Sessions::new(Count(0))).unwrap();
+    block_on(founder.read(|_| ())).unwrap();
+    block_on(founder.stop()).unwrap();
+
     let [leader, follower] = [1, 2].map(|id| start(site, id));
     let session = (0..10).find_map(|_| block_on(Session::open(&leader, 1)).ok()).unwrap();
     assert!((0..10).any(|_| block_on(leader.add(2, site.address(2))).is_ok()));

@@ -53,7 +53,10 @@ pub enum Error {
     OtherCluster(u64),
     /// [`Shards::new_cluster`](crate::Shards::new_cluster) was called on a node that belongs to a cluster, or has
     /// found one.
-    #[error("the cluster exists already: create it only once, at its first start")]
+    #[error(
+        "the cluster exists already: create it only once, at its first start. If this node has lost its data directory, \
+         correct its path, or remove it and add a node with a new id"
+    )]
     ClusterExists,
     /// A call timed out because this node takes no part in a cluster. The text has the cause and the remedy.
     #[error("{0}")]

@@ -55,6 +55,39 @@ fn a_cluster_grows_from_one_node_and_outlives_it() {
 }
 
 #[test]
+fn a_cluster_that_has_grown_from_one_node_survives_the_mistakes_of_its_operator() {
+    let directory = tempfile::tempdir().unwrap();
+    let [one, two, unused] = free_addresses();
+    let nodes = [(1, one.as_str()), (2, two.as_str())];
+    let start_first =
+        |path: &str| start(Config::new("bank", 1, directory.path().join(path), [nodes[0]]).unwrap());
+    block_on(async {
+        // A joining node dials node 1 too, but is no sign of a cluster.
+        let second = start(Config::joining("bank", 2, directory.path().join("2"), nodes).unwrap());
+        let first = start_first("right");
+        first.new_cluster().await.unwrap();
+        first.add(2, two.parse().unwrap()).await.unwrap();
+        first.settled().await.unwrap();
+
+        let error = first.add(2, unused.parse().unwrap()).await.unwrap_err();
+        assert!(error.to_string().contains("start it at its new address first"), "{error}");
+        first.add(2, two.replace("127.0.0.1", "localhost").parse().unwrap()).await.unwrap();
+        assert_eq!(second.write(1, 1).await, Ok(1));
+        first.stop().await.unwrap();
+
+        let wiped = start_first("wrong");
+        assert_eq!(wiped.new_cluster().await, Err(Error::ClusterExists));
+        wiped.stop().await.unwrap();
+
+        let first = start_first("right");
+        assert_eq!(first.write(1, 1).await, Ok(2));
+        for node in [first, second] {
+            node.stop().await.unwrap();
+        }
+    });
+}
+
+#[test]
 fn a_call_on_a_node_without_a_cluster_names_the_remedy() {
     let directory = tempfile::tempdir().unwrap();
     let [address] = free_addresses();

@@ -17,6 +17,7 @@ mod tests {
     pub(crate) mod leftover;
     pub(crate) mod network;
     pub(crate) mod old_copies;
+    pub(crate) mod peers;
     pub(crate) mod replaced;
     pub(crate) mod restored;
     pub(crate) mod secured;

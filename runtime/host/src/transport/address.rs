@@ -33,7 +33,7 @@ impl Address {
         SocketAddr::new(unspecified(), self.port())
     }
 
-    pub(super) fn port(&self) -> u16 {
+    pub(crate) fn port(&self) -> u16 {
         let port = self.0.rsplit_once(':').and_then(|(_, port)| port.parse().ok());
         port.unwrap_or(0)
     }

@@ -134,6 +134,11 @@ impl PeerRegistry {
         }
     }
 
+    /// Whether this node has an outgoing connection to the peer.
+    pub(crate) fn is_connected(&self, peer: NodeId) -> bool {
+        self.lock().allowed.get(&peer).is_some_and(|state| state.is_connected)
+    }
+
     /// The peers that this node is not connected to.
     pub(crate) fn disconnected(&self) -> Vec<NodeId> {
         let registry = self.lock();

@@ -3,7 +3,7 @@
 //! A cluster that starts from a backup does the same, so it gets a new identity. Its restored replicas wait meanwhile,
 //! and an empty replica of the directory takes their place.
 
-use std::{collections::BTreeMap, mem};
+use std::{collections::BTreeMap, mem, time::Duration};
 
 use quorate_machine::{OutboxOf, Tag};
 use quorate_raft::{Body, Waiting, identity::Stage};
@@ -67,6 +67,15 @@ impl Node {
         self.groups
             .get(&DIRECTORY)
             .is_some_and(|directory| directory.raft.identity().stage == Stage::Admitted)
+    }
+
+    /// Whether this node could create a cluster without any other node.
+    pub(crate) fn may_found_alone(&self) -> bool {
+        self.view.config.nodes.keys().eq([&self.id]) && !self.is_admitted()
+    }
+
+    pub(crate) fn election_timeout(&self) -> Duration {
+        self.view.config.settings.election_timeout
     }
 
     pub(super) fn request_cluster(&mut self, tag: Tag, out: &mut OutboxOf<Self>) {

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use quorate_machine::NodeId;
 
 use super::Node;
-use crate::{Encoding, Key, Layout, Part, Pending, group::Group};
+use crate::{Encoding, Key, Layout, Part, Pending, directory::Stage, group::Group};
 
 /// One node's view of its cluster. It may be stale.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -117,6 +117,13 @@ impl Node {
     /// membership.
     pub fn addresses(&self) -> impl Iterator<Item = (NodeId, &str)> {
         self.view.table.nodes.iter().map(|(node, record)| (*node, record.address.as_str()))
+    }
+
+    /// Whether adding `id` at this address would move a node that has joined. Until then, its address may be corrected
+    /// before it runs.
+    pub(crate) fn moves_node(&self, id: NodeId, address: &str) -> bool {
+        let record = self.view.table.nodes.get(&id);
+        record.is_some_and(|record| record.stage == Stage::Active && record.address != address)
     }
 
     /// Whether the leadership transfers that [`hand_over`](Self::hand_over) started are complete: this node

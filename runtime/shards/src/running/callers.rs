@@ -150,4 +150,9 @@ impl Application for Callers {
     fn has_pending(&self) -> bool {
         !self.waiting.is_empty() || self.is_transferring_leadership
     }
+
+    /// The members of a cluster that has grown from this node are not in its list.
+    fn lacks_members(&self, node: &Node) -> bool {
+        node.may_found_alone()
+    }
 }

@@ -8,12 +8,12 @@ use bytes::Bytes;
 use quorate_host::Address;
 use quorate_machine::NodeId;
 use quorate_raft::{Members, Role};
-use quorate_replica::{Change, Member, MemberRole};
+use quorate_replica::{Change, Member, MemberRole, checks::moves_member};
 use tokio::sync::oneshot;
 
 use super::{STOPPED, Shared, admin};
 use crate::{
-    core::{Command, Core},
+    core::{Command, Core, Failure},
     number,
     reply::Reply,
 };
@@ -32,6 +32,7 @@ pub(crate) struct Known {
 /// A parsed command.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Request {
+    Init,
     List,
     Add(NodeId, Address),
     Remove(NodeId),
@@ -50,7 +51,7 @@ pub(super) fn parse(words: &[Bytes]) -> Result<Request, Reply> {
     let [_, subcommand, rest @ ..] = words else { return Err(Reply::error(USAGE)) };
     let action = rest.first().map_or_default(|word| word.to_ascii_uppercase());
     match (subcommand.to_ascii_uppercase().as_slice(), action.as_slice(), rest) {
-        (b"INIT", _, []) => Ok(Request::Admin(Command::NewCluster)),
+        (b"INIT", _, []) => Ok(Request::Init),
         (b"TRANSFER", _, []) => Ok(Request::Admin(Command::TransferLeadership(None))),
         (b"TRANSFER", _, [id]) => Ok(Request::Admin(Command::TransferLeadership(Some(node(id)?)))),
         (b"OK-TO-STOP", _, [id]) => Ok(Request::Admin(Command::OkToStop(node(id)?))),
@@ -77,6 +78,7 @@ fn address(text: &[u8]) -> Result<Address, Reply> {
 
 pub(super) async fn answer(shared: &Shared, request: Request) -> Reply {
     match request {
+        Request::Init => init(shared).await,
         Request::List => {
             let known = shared.known.addresses.clone();
             let list = move |core: &Core, _: &super::Desk| describe(core, &known);
@@ -88,6 +90,33 @@ pub(super) async fn answer(shared: &Shared, request: Request) -> Reply {
         Request::ReplaceDisk(id, address) => replace_disk(shared, id, &address).await,
         Request::Admin(command) => admin::answer(shared, command).await,
     }
+}
+
+async fn init(shared: &Shared) -> Reply {
+    let member = match shared.handle.listen_for_cluster(shared.election_timeout).await {
+        Ok(Some(member)) => member.0,
+        Ok(None) => return admin::answer(shared, Command::NewCluster).await,
+        Err(_) => return Reply::error(STOPPED),
+    };
+
+    let line = format!(
+        "{}. Its node {member} has contacted this node: correct --data, or, if that directory is lost, see \
+         `quorate member replace-disk --help`. To start a new cluster instead, stop the nodes of the existing one",
+        Failure::ClusterExists
+    );
+    Reply::Error(line.into())
+}
+
+/// Returns the error line if this would move a member to an address at which it does not respond.
+async fn check_move(shared: &Shared, id: NodeId, address: &Address) -> Result<(), Reply> {
+    let text = address.to_string();
+    let is_move = shared.handle.inspect(move |core, _| moves_member(core.raft(), id, &text)).await;
+    if !is_move.map_err(|_| Reply::error(STOPPED))? {
+        return Ok(());
+    }
+
+    let outcome = shared.handle.check_move(id, address).await.map_err(|_| Reply::error(STOPPED))?;
+    outcome.map_err(|error| Reply::Error(format!("ERR {error}").into()))
 }
 
 /// Returns the error line if this node may not connect to the address.
@@ -132,6 +161,12 @@ async fn change(shared: &Shared, add: Option<(NodeId, Address)>, remove: Option<
         return Reply::error(
             "ERR the new node needs another id; to keep the id, run `quorate member replace-disk`",
         );
+    }
+
+    if let Some((id, address)) = &add
+        && let Err(rejection) = check_move(shared, *id, address).await
+    {
+        return rejection;
     }
 
     let add = add.map(|(id, address)| (id, address.to_string().into()));
