@@ -25,6 +25,8 @@ impl Database {
         if !path.try_exists()? {
             create_private(&path)?;
         }
+        #[cfg(unix)]
+        make_private(&path);
 
         let writer = connect(&path)?;
         check_version(&writer)?;
@@ -101,6 +103,17 @@ fn create_private(path: &Path) -> io::Result<()> {
     std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600);
     options.open(path)?;
     Ok(())
+}
+
+/// Takes all access to existing files from other users. A failure is no reason to stop: they may have another owner, and not
+/// every file system has modes.
+#[cfg(unix)]
+fn make_private(database: &Path) {
+    for suffix in ["", "-wal", "-shm"] {
+        let mut path = database.as_os_str().to_owned();
+        path.push(suffix);
+        let _ = std::fs::set_permissions(path, std::os::unix::fs::PermissionsExt::from_mode(0o600));
+    }
 }
 
 /// In WAL mode, readers and the writer do not block each other.

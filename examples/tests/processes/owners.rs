@@ -44,11 +44,11 @@ pub(crate) fn give_away(directory: &Path) {
     }
 }
 
-/// The replaced files keep their owner and mode, and the one lock file beside them has that owner too.
+/// The replaced files keep their owner and are private, and the one lock file beside them has that owner too.
 pub(crate) fn assert_kept(directory: &Path, replaced: &[&str]) {
     for name in replaced {
         let file = fs::metadata(directory.join(name)).unwrap();
-        assert_eq!((file.uid(), file.gid(), file.mode() & 0o777), (USER, GROUP, MODE), "{name}");
+        assert_eq!((file.uid(), file.gid(), file.mode() & 0o777), (USER, GROUP, 0o600), "{name}");
     }
 
     let mut paths = fs::read_dir(directory).unwrap().map(|entry| entry.unwrap().path());

@@ -1,6 +1,10 @@
 //! Only their owner can access the files with an example's data, even in a directory that already exists.
 
-use std::{fs, os::unix::fs::MetadataExt as _, path::Path};
+use std::{
+    fs,
+    os::unix::fs::{MetadataExt as _, PermissionsExt as _},
+    path::Path,
+};
 
 use quorate_sim::harness::eventually;
 use serde_json::json;
@@ -17,7 +21,7 @@ pub(crate) fn redb_kv_has_private_files() {
     assert_private(&cluster.path(1), &["kv.redb", "saved"]);
 }
 
-/// The second start replaces the database by a copy.
+/// The second start replaces the database by a copy, and finds it open to all.
 pub(crate) fn multi_raft_has_private_files() {
     let cluster = groups::cluster::<1>("groups", 1);
     fs::create_dir(cluster.path(1)).unwrap();
@@ -26,6 +30,7 @@ pub(crate) fn multi_raft_has_private_files() {
         eventually("a read", || (node.ask("get 0") == "0: 0").then_some(()));
 
         assert_private(&cluster.path(1), &["raft.redb"]);
+        fs::set_permissions(cluster.path(1).join("raft.redb"), fs::Permissions::from_mode(0o644)).unwrap();
     }
 }
 

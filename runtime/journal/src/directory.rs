@@ -110,6 +110,11 @@ impl Directory {
         self.handle.open_file(name, Access::Truncate)
     }
 
+    /// Takes all access to a regular file from everyone but its owner.
+    pub(crate) fn make_private(&self, name: &str) -> io::Result<()> {
+        self.handle.make_private(name)
+    }
+
     pub(crate) fn rename(&self, from: &str, to: &str) -> io::Result<()> {
         self.check_files()?;
         self.handle.rename(from, to)

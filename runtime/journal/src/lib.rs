@@ -25,6 +25,7 @@ mod members;
 mod open;
 #[doc(hidden)]
 pub mod platform;
+mod private;
 mod read_only;
 mod recover;
 mod report;

@@ -109,3 +109,40 @@ fn files_are_private_in_a_directory_that_is_open_to_all() {
         assert_eq!(mode & 0o777, 0o600, "{}", entry.path().display());
     }
 }
+
+#[cfg(unix)]
+#[test]
+pub(crate) fn a_start_makes_only_the_files_of_the_node_private() {
+    use std::os::unix::fs::{PermissionsExt as _, symlink};
+
+    let temporary = tempfile::tempdir().unwrap();
+    let path = |name: &str| temporary.path().join(name);
+    let mode = |name: &str| fs::metadata(path(name)).unwrap().permissions().mode() & 0o777;
+    drop(Folder::open(temporary.path(), node(1)).unwrap());
+
+    let ours = ["FORMAT", "LOCK", "PEERS-TEMPORARY", "checkpoint-0", "journal-0", "archive-17"];
+    let others = ["stock.db", "journal-notes"];
+    for name in ours.iter().chain(&others) {
+        File::options().append(true).create(true).open(path(name)).unwrap();
+        fs::set_permissions(path(name), fs::Permissions::from_mode(0o664)).unwrap();
+    }
+    symlink("stock.db", path("LINK")).unwrap();
+
+    let folder = Folder::open(temporary.path(), node(1)).unwrap();
+    assert_eq!(folder.access_warning(), None);
+    assert_eq!(ours.map(mode), [0o600; 6]);
+    assert_eq!(others.map(mode), [0o664; 2]);
+}
+
+/// A socket stands for a file of another owner: not even root can open it.
+#[cfg(unix)]
+#[test]
+pub(crate) fn a_file_that_cannot_be_made_private_does_not_prevent_a_start() {
+    let temporary = tempfile::tempdir().unwrap();
+    drop(Folder::open(temporary.path(), node(1)).unwrap());
+    let _socket = std::os::unix::net::UnixListener::bind(temporary.path().join("archive-1")).unwrap();
+
+    let folder = Folder::open(temporary.path(), node(1)).unwrap();
+    let warning = folder.access_warning().unwrap();
+    assert!(warning.contains("archive-1"), "{warning}");
+}

@@ -205,8 +205,13 @@ fn a_start_keeps_the_owner(wal: &Path) {
 
 #[cfg(unix)]
 fn a_new_wal_is_private(wal: &Path) {
-    use std::os::unix::fs::MetadataExt as _;
+    use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
 
-    Example::start(wal).start_trip();
+    let saga = Example::start(wal).start_trip();
+    assert_eq!(fs::metadata(wal).unwrap().mode() & 0o777, 0o600);
+
+    // A start also makes an existing one private.
+    fs::set_permissions(wal, fs::Permissions::from_mode(0o644)).unwrap();
+    Example::start(wal).expect(&[&format!("{saga}-0: run hotel for ann")]);
     assert_eq!(fs::metadata(wal).unwrap().mode() & 0o777, 0o600);
 }

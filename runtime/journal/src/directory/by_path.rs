@@ -29,6 +29,12 @@ impl Handle {
         File::options().read(true).write(writes).create(writes).truncate(truncates).open(self.0.join(name))
     }
 
+    /// Files inherit the access control list of their directory here.
+    #[expect(clippy::unnecessary_wraps, clippy::unused_self, reason = "it does something on Unix")]
+    pub(super) const fn make_private(&self, _: &str) -> io::Result<()> {
+        Ok(())
+    }
+
     pub(super) fn rename(&self, from: &str, to: &str) -> io::Result<()> {
         fs::rename(self.0.join(from), self.0.join(to))
     }

@@ -1,8 +1,16 @@
 //! Operations relative to a directory's file descriptor.
 
-use std::{fs::File, io, os::unix::fs::MetadataExt as _, path::Path};
+use std::{
+    fs::{File, Permissions},
+    io,
+    os::unix::fs::{MetadataExt as _, PermissionsExt as _},
+    path::Path,
+};
 
-use rustix::fs::{self, AtFlags, Dir, Mode, OFlags, Stat};
+use rustix::{
+    fs::{self, AtFlags, Dir, Mode, OFlags, Stat},
+    io::Errno,
+};
 
 use super::Access;
 use crate::platform;
@@ -28,6 +36,23 @@ impl Handle {
         };
         let open = || fs::openat(&self.0, name, flags | OFlags::CLOEXEC, FILE_MODE);
         Ok(rustix::io::retry_on_intr(open)?.into())
+    }
+
+    /// A symbolic link is not followed, since its target may not be ours.
+    pub(super) fn make_private(&self, name: &str) -> io::Result<()> {
+        const GROUP_AND_OTHERS: u32 = 0o077;
+
+        let flags = OFlags::RDONLY | OFlags::NOFOLLOW | OFlags::NONBLOCK | OFlags::CLOEXEC;
+        let file: File = match rustix::io::retry_on_intr(|| fs::openat(&self.0, name, flags, Mode::empty())) {
+            Err(Errno::LOOP) => return Ok(()),
+            opened => opened?.into(),
+        };
+
+        let metadata = file.metadata()?;
+        if !metadata.is_file() || metadata.mode() & GROUP_AND_OTHERS == 0 {
+            return Ok(());
+        }
+        file.set_permissions(Permissions::from_mode(metadata.mode() & !GROUP_AND_OTHERS))
     }
 
     pub(super) fn rename(&self, from: &str, to: &str) -> io::Result<()> {
