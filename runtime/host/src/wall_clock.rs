@@ -1,6 +1,7 @@
 //! Reads the system's clocks for [`Clocks`].
 
 use std::{
+    ops::Range,
     sync::{Mutex, PoisonError},
     time::{Duration, SystemTime, UNIX_EPOCH},
 };
@@ -45,6 +46,11 @@ impl WallClock {
             }
             tokio::time::sleep(Duration::from_millis(10)).await;
         }
+    }
+
+    /// The times that [`now`](Self::now) will skip if a forward jump of the only clock lasts.
+    pub(crate) fn pending_jump(&self) -> Option<Range<Duration>> {
+        self.with(|clocks, at| clocks.pending_jump(at, system()))
     }
 
     /// What this host reports to its peers.
