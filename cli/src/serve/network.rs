@@ -13,9 +13,13 @@ use crate::{problem::Problem, units};
 #[command(next_help_heading = "Remote access")]
 pub(super) struct NetworkOptions {
     /// Enable mutual TLS (mTLS) between nodes, with ca.crt, tls.crt and tls.key from this directory; required
-    /// for non-loopback peers. See `quorate certificate`
+    /// for non-loopback peers, and for any peers of a node with a password. See `quorate certificate`
     #[arg(long, value_name = "DIR")]
     certificates: Option<PathBuf>,
+    /// Also connect with peers that have no certificates yet, while a cluster on loopback gets them node by node;
+    /// any local process can then read and change all data
+    #[arg(long, requires = "certificates")]
+    pub(super) accept_plaintext_peers: bool,
     /// Address to bind for peers, if the one in --peer is forwarded to it
     #[arg(long, value_name = "ADDRESS", value_parser = units::listen_address)]
     listen: Option<SocketAddr>,
@@ -46,6 +50,7 @@ impl NetworkOptions {
         network.client_certificate = self.client_certificates.as_ref().map(CertificateFiles::in_folder);
         let password = self.client_password_file.as_deref().map(Password::read).transpose();
         network.client_password = password.map_err(Problem::new)?;
+        network.accept_plaintext_peers = self.accept_plaintext_peers;
         network.public_metrics = self.public_metrics;
         Ok(network)
     }

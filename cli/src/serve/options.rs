@@ -74,7 +74,7 @@ pub(crate) struct Options {
     #[arg(long)]
     pub(crate) until_stdin_closes: bool,
     #[command(flatten)]
-    network: NetworkOptions,
+    pub(super) network: NetworkOptions,
     #[command(flatten)]
     limits: LimitOptions,
 }

@@ -21,6 +21,7 @@ pub(crate) use self::{
     session::token,
 };
 pub use self::{
+    docs::Description,
     error::CommandError,
     local::{Hello, Local},
     table::{Arity, Flag, KeyPositions, Spec, TABLE},

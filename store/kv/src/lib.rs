@@ -6,6 +6,7 @@
 //!
 #![doc = include_str!("../README.md")]
 
+mod clock_step;
 #[doc(hidden)]
 pub mod command;
 pub mod core;
@@ -39,6 +40,7 @@ pub use crate::{
 // For the command `quorate` and the tests; not part of the public API.
 #[doc(hidden)]
 pub use crate::{
+    clock_step::ClockStep,
     operation::{Batch, Change, Condition, DecodeError, End, ExpireWhen, Expiry, Operation, Set, SetAnswer},
     query::{Query, Scan, TtlShape},
     reply::Reply,

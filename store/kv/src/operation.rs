@@ -2,6 +2,8 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
+use crate::clock_step::Skip;
+
 /// A write, as it is stored in the log.
 ///
 /// The order of the variants and of their fields is the format of the log, so new ones must come last.
@@ -198,13 +200,13 @@ impl Operation {
     }
 
     /// Converts a client's absolute time to log time, which is ahead of the wall clock by `ahead_ms`, or extends a TTL.
-    pub(crate) fn shift_to_log_time(&mut self, ahead_ms: u64, extension_ms: u64) {
+    pub(crate) fn shift_to_log_time(&mut self, ahead_ms: u64, extension_ms: u64, skip: Skip) {
         let (Self::Expire { end, .. } | Self::Set(Set { expiry: Expiry::Ends(end), .. })) = self else {
             return;
         };
         match end {
             End::AtMs(at) => *at = at.saturating_add_unsigned(ahead_ms),
-            End::AfterMs(ttl_ms @ 1..) => *ttl_ms = ttl_ms.saturating_add_unsigned(extension_ms),
+            End::AfterMs(ttl_ms @ 1..) => *ttl_ms = skip.add_to(ttl_ms.saturating_add_unsigned(extension_ms)),
             // This removes the key.
             End::AfterMs(_) => {}
         }

@@ -3,7 +3,7 @@
 use core::time::Duration;
 
 use quorate_kv::{
-    Condition, End, Expiry, Operation, Query, Reply, Set, SetAnswer, Step, Transaction, TtlShape,
+    ClockStep, Condition, End, Expiry, Operation, Query, Reply, Set, SetAnswer, Step, Transaction, TtlShape,
     core::{Command, Core, Event},
 };
 use quorate_machine::{Input, Lab, Machine as _, NodeId, OutboxOf, Tag};
@@ -543,4 +543,52 @@ fn a_watched_key_that_had_expired_before_is_no_conflict() {
         cluster.submit(node, Command::Transact { at_ms: cluster.wall_ms, transaction }) != [Reply::Nil]
     });
     assert!(succeeds);
+}
+
+/// A single node whose clock has just stepped forward by a day. The host follows that after a minute.
+fn with_a_pending_step(ahead_ms: u64) -> TestCluster {
+    let lab = started_lab(1, |_| ());
+    let mut node = TestCluster { lab, wall_ms: START_MS + ahead_ms, memory_bytes_max: u64::MAX };
+    node.write(1, Operation::Tick);
+    node.wall_ms = START_MS;
+
+    let step = ClockStep { at_ms: START_MS + 60_000, by_ms: DAY_MS };
+    node.submit(1, Command::ClockStep(Some(step)));
+    node
+}
+
+#[test]
+pub(crate) fn a_ttl_that_is_given_after_a_step_of_the_only_clock_is_accurate() {
+    for ahead_ms in [0, DAY_MS / 2, 2 * DAY_MS] {
+        let mut node = with_a_pending_step(ahead_ms);
+        node.advance(50_000);
+        node.write(1, set("short", Expiry::Ends(End::AfterMs(5_000))));
+        node.write(1, set("long", Expiry::Ends(End::AfterMs(16_000))));
+        let steps = vec![Step::Write(set("lock", Expiry::Ends(End::AfterMs(16_000))))];
+        let transaction = Transaction { steps, ..Transaction::default() };
+        node.submit(1, Command::Transact { at_ms: node.wall_ms, transaction });
+
+        for (key, ttl_ms) in [("short", 5_000), ("long", 16_000), ("lock", 16_000)] {
+            let ttl = node.read(1, ttl_query(key, false));
+            assert!(is_near(&ttl, ttl_ms), "{key} has {ttl:?} with the log {ahead_ms} ms ahead");
+        }
+        node.advance(6_000);
+        assert_eq!(node.read(1, Query::DbSize), Reply::Integer(2));
+
+        // The core learns only later that the step is no longer pending.
+        node.advance(4_000);
+        node.wall_ms += DAY_MS;
+        node.write(1, set("later", Expiry::Ends(End::AfterMs(6_000))));
+        assert_eq!(node.read(1, Query::DbSize), Reply::Integer(3));
+        assert_that_the_lock_lasts(&mut node, 1, 400);
+        assert_eq!(node.read(1, Query::DbSize), Reply::Integer(0));
+    }
+}
+
+#[test]
+fn a_step_of_the_only_clock_that_is_undone_frees_no_lock() {
+    let mut node = with_a_pending_step(0);
+    node.write(1, lock());
+    node.submit(1, Command::ClockStep(None));
+    assert_that_the_lock_lasts(&mut node, 1, 400);
 }

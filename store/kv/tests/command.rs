@@ -85,11 +85,20 @@ fn commands_are_parsed_as_reads_writes_or_local_replies() {
     assert_eq!(parse("decrby k 3"), Ok(Request::Write(Operation::Increment { key: "k".into(), by: -3 })));
     assert_eq!(parse("PING"), Ok(Request::Local(Local::Answer(Reply::Simple("PONG".into())))));
     assert_eq!(parse("COMMAND COUNT"), Ok(Request::Local(Local::Answer(Reply::count(TABLE.len())))));
+}
 
-    let described = parse("COMMAND INFO get nope");
-    let Ok(Request::Local(Local::Answer(Reply::Array(described)))) = described else {
-        panic!("{described:?}")
+/// One transaction can have tens of thousands of them, and each reply takes tens of kilobytes.
+#[test]
+fn descriptions_of_commands_are_created_only_for_the_reply() {
+    let description = |line: &str| match parse(line) {
+        Ok(Request::Local(Local::Describe(description))) => description,
+        other => panic!("{line}: {other:?}"),
     };
+    for line in ["COMMAND", "COMMAND DOCS", "COMMAND LIST"] {
+        description(line);
+    }
+
+    let Reply::Array(described) = description("COMMAND INFO get nope").reply() else { panic!("no array") };
     let [Reply::Array(get), Reply::Nil] = &described[..] else { panic!("{described:?}") };
     assert_eq!(get[..2], [Reply::bulk("get"), Reply::Integer(2)]);
 }

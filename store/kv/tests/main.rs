@@ -20,8 +20,10 @@ mod laws;
 mod locks;
 mod memory_limit;
 mod operation;
+mod peers;
 #[cfg(unix)]
 mod redis;
+mod replies;
 mod rescue;
 mod roles;
 mod server;

@@ -79,7 +79,9 @@ impl Subject for Kv {
         };
 
         let expiring = (rng.below(3) == 0).then(set_expiring_key);
-        let operations = expiring.into_iter().chain([append_to_audit_key(k), operation]).collect();
+        let mut operations = vec![read_audit_key(), append_to_audit_key(k), read_audit_key()];
+        operations.extend(expiring);
+        operations.push(operation);
         Command::Write { at_ms, operations }
     }
 
@@ -118,6 +120,7 @@ impl Subject for Kv {
         vec![
             raft_spec::invariant::<Self>(settings, Core::raft, |_| None),
             Box::new(OncePerCommand),
+            Box::new(RepliesShareValues),
             Box::new(ReplicasAgree::default()),
             Box::new(Linearizable::new(spec::Kv::new(None))),
         ]
@@ -143,6 +146,19 @@ fn set_expiring_key() -> Operation {
 
 fn append_to_audit_key(k: u64) -> Operation {
     Operation::Append { key: AUDIT_KEY.into(), tail: format!("{k};").into() }
+}
+
+/// A GET between the writes of a pipeline. It sets nothing, because the key exists or would have expired.
+fn read_audit_key() -> Operation {
+    let expiry = Expiry::Ends(End::AtMs(0));
+    let condition = Condition::Absent;
+    Operation::Set(Set {
+        key: AUDIT_KEY.into(),
+        value: Bytes::new(),
+        condition,
+        expiry,
+        answer: SetAnswer::Previous,
+    })
 }
 
 fn text(value: &[u8]) -> String {
@@ -252,6 +268,31 @@ impl Invariant<Kv> for OncePerCommand {
             Some(command) => Err(format!("{} has command {} twice", step.node, number(command))),
             None => Ok(()),
         }
+    }
+}
+
+/// The reads before and after an append share their memory. Otherwise an entry would need a copy of the value for each read.
+struct RepliesShareValues;
+
+impl Invariant<Kv> for RepliesShareValues {
+    fn name(&self) -> &'static str {
+        "replies share values"
+    }
+
+    fn after(&mut self, _: &View<'_, Kv>, step: &Step<'_, Kv>) -> Result<(), String> {
+        for effect in step.effects {
+            let Effect::Emit(Event::Answered { replies, .. }) = effect else { continue };
+            let [Reply::Bulk(before), Reply::Integer(_), Reply::Bulk(after), ..] = &replies[..] else {
+                continue;
+            };
+            if before.as_ptr() != after.as_ptr() || before.len() >= after.len() {
+                return Err(format!(
+                    "a reply of {} is no shorter slice of the one after the append",
+                    step.node
+                ));
+            }
+        }
+        Ok(())
     }
 }
 

@@ -19,6 +19,8 @@ mod tests {
     pub(crate) mod lab;
     pub(crate) mod locks;
     pub(crate) mod memory_limit;
+    pub(crate) mod peers;
+    pub(crate) mod replies;
     pub(crate) mod rescue;
     pub(crate) mod server;
     pub(crate) mod session;

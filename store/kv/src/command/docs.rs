@@ -8,31 +8,54 @@ use super::{
 };
 use crate::{glob, reply::Reply};
 
+/// A request for a part of the table. Its reply can be thousands of times as long, so a pipeline or a transaction holds
+/// only the request.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Description {
+    /// COMMAND LIST: the names that match a pattern. Without one, there are none.
+    List(Option<Vec<u8>>),
+    /// COMMAND and COMMAND INFO, with the names of commands.
+    Info(Vec<Bytes>),
+    /// COMMAND DOCS, with the names of commands.
+    Docs(Vec<Bytes>),
+}
+
+impl Description {
+    /// Creates the reply.
+    pub fn reply(&self) -> Reply {
+        match self {
+            Self::List(pattern) => list(pattern.as_deref()),
+            Self::Info(names) => info(names),
+            Self::Docs(names) => docs(names),
+        }
+    }
+}
+
 /// COMMAND COUNT.
 pub(super) fn count() -> Reply {
     Reply::count(TABLE.len())
 }
 
-/// COMMAND LIST: the names of all commands, or of those that the filter lets through. There are no modules
-/// and no access categories.
-pub(super) fn list(filter: &[Bytes]) -> Result<Reply, CommandError> {
-    let pattern = match filter {
-        [] => Some(b"*".to_vec()),
+/// The pattern for the filter of COMMAND LIST. There are no modules and no access categories.
+pub(super) fn pattern(filter: &[Bytes]) -> Result<Option<Vec<u8>>, CommandError> {
+    match filter {
+        [] => Ok(Some(b"*".to_vec())),
         [by, kind, value] if by.eq_ignore_ascii_case(b"FILTERBY") => match &*kind.to_ascii_uppercase() {
-            b"PATTERN" => Some(value.to_ascii_lowercase()),
-            b"MODULE" | b"ACLCAT" => None,
-            _ => return Err(CommandError::Syntax),
+            b"PATTERN" => Ok(Some(value.to_ascii_lowercase())),
+            b"MODULE" | b"ACLCAT" => Ok(None),
+            _ => Err(CommandError::Syntax),
         },
-        _ => return Err(CommandError::Syntax),
-    };
+        _ => Err(CommandError::Syntax),
+    }
+}
 
-    let wanted =
-        |spec: &&Spec| pattern.as_ref().is_some_and(|pattern| glob::matches(pattern, spec.name.as_bytes()));
-    Ok(Reply::Array(TABLE.iter().filter(wanted).map(|spec| Reply::bulk(spec.name)).collect()))
+fn list(pattern: Option<&[u8]>) -> Reply {
+    let wanted = |spec: &&Spec| pattern.is_some_and(|pattern| glob::matches(pattern, spec.name.as_bytes()));
+    Reply::Array(TABLE.iter().filter(wanted).map(|spec| Reply::bulk(spec.name)).collect())
 }
 
 /// COMMAND and COMMAND INFO: all commands, or the named ones; nil for unknown names.
-pub(super) fn info(names: &[Bytes]) -> Reply {
+fn info(names: &[Bytes]) -> Reply {
     if names.is_empty() {
         return Reply::Array(TABLE.iter().map(describe).collect());
     }
@@ -41,7 +64,7 @@ pub(super) fn info(names: &[Bytes]) -> Reply {
 }
 
 /// COMMAND DOCS: all commands, or the named ones. Unknown names are left out.
-pub(super) fn docs(names: &[Bytes]) -> Reply {
+fn docs(names: &[Bytes]) -> Reply {
     if names.is_empty() {
         return Reply::Map(TABLE.iter().map(document).collect());
     }

@@ -4,7 +4,8 @@
 use bytes::Bytes;
 
 use super::{
-    CommandError, Request, docs,
+    CommandError, Request,
+    docs::{self, Description},
     error::{SHOWN_BYTES_MAX, shown},
 };
 use crate::{number, reply::Reply};
@@ -16,6 +17,8 @@ type Parsed = Result<Request, CommandError>;
 pub enum Local {
     /// A fixed reply.
     Answer(Reply),
+    /// Describes commands.
+    Describe(Description),
     /// The wall clock.
     Time,
     /// Information about this node: the named sections, or the default ones.
@@ -121,15 +124,15 @@ pub(super) fn config(rest: &[Bytes]) -> Parsed {
 
 pub(super) fn command(rest: &[Bytes]) -> Parsed {
     if rest.is_empty() {
-        return answer(docs::info(&[]));
+        return local(Local::Describe(Description::Info(Vec::new())));
     }
 
     match subcommand(rest) {
         (b"COUNT", []) => answer(docs::count()),
         (b"COUNT", _) => Err(CommandError::Arity { command: "command|count" }),
-        (b"LIST", filter) => answer(docs::list(filter)?),
-        (b"INFO", names) => answer(docs::info(names)),
-        (b"DOCS", names) => answer(docs::docs(names)),
+        (b"LIST", filter) => local(Local::Describe(Description::List(docs::pattern(filter)?))),
+        (b"INFO", names) => local(Local::Describe(Description::Info(names.to_vec()))),
+        (b"DOCS", names) => local(Local::Describe(Description::Docs(names.to_vec()))),
         (b"HELP", _) => answer(help("COMMAND", COMMAND_HELP)),
         _ => Err(unknown("COMMAND", rest)),
     }

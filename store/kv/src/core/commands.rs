@@ -5,6 +5,7 @@ use quorate_replica::Seen;
 
 use super::{Command, Core, Event, Failure, FreeSpace, Reads, Write, expiry::Stamp};
 use crate::{
+    clock_step::Skip,
     operation::Operation,
     query::Query,
     reply::{Reply, lines},
@@ -17,18 +18,23 @@ impl Core {
         match command {
             Command::Write { at_ms, operations } => self.write(now, tag, at_ms, operations, out),
             Command::Read { at_ms, queries } => {
-                let Stamp { log_ms, ahead_ms, .. } = self.stamp(now, at_ms);
-                self.read(now, tag, Reads { at_ms, ahead_ms, log_ms: Some(log_ms), queries }, out);
+                let Stamp { log_ms, ahead_ms, skip, .. } = self.stamp(now, at_ms);
+                self.read(now, tag, Reads { at_ms, ahead_ms, skip, log_ms: Some(log_ms), queries }, out);
             }
             Command::ReadAtLeast { at_ms, seen, queries } => {
                 self.read_at_least(now, tag, seen, at_ms, queries, out);
             }
             Command::ReadBarrier => {
-                let reads = Reads { at_ms: 0, ahead_ms: 0, log_ms: None, queries: Vec::new() };
+                let reads =
+                    Reads { at_ms: 0, ahead_ms: 0, skip: Skip::default(), log_ms: None, queries: Vec::new() };
                 self.submit(now, tag, ReplicaCommand::Read(reads), out);
             }
             Command::Transact { at_ms, transaction } => self.transact(now, tag, at_ms, transaction, out),
             Command::Clock { at_ms } => self.write(now, tag, at_ms, Vec::new(), out),
+            Command::ClockStep(step) => {
+                self.expect_clock_step(step);
+                self.answer_without_entry(tag, out);
+            }
             Command::NewCluster => self.new_cluster(now, tag, out),
             Command::Change(change) => self.submit(now, tag, ReplicaCommand::Change(change), out),
             Command::ReplaceDisk(node, address) => {
@@ -69,7 +75,7 @@ impl Core {
         }
 
         for operation in &mut operations {
-            operation.shift_to_log_time(stamp.ahead_ms, stamp.extension_ms);
+            operation.shift_to_log_time(stamp.ahead_ms, stamp.extension_ms, stamp.skip);
         }
         let command = self.write_command(stamp.log_ms, operations);
         self.submit(now, tag, command, out);
@@ -109,14 +115,15 @@ impl Core {
         match self.replica.state_with(seen) {
             Some(store) if may_read_locally => {
                 let ahead_ms = self.expiry.ahead_ms(now, at_ms);
-                let replies = Reads { at_ms, ahead_ms, log_ms: None, queries }.replies(store);
+                let skip = self.expiry.skip(at_ms, ahead_ms);
+                let replies = Reads { at_ms, ahead_ms, skip, log_ms: None, queries }.replies(store);
                 *self.queries += replies.len() as u64;
                 out.emit(Event::Answered { tag, replies });
             }
             _ => {
                 // Such a read has not waited for the clocks of the peers, so its time must not reach the log.
-                let ahead_ms = self.stamp(now, at_ms).ahead_ms;
-                self.read(now, tag, Reads { at_ms, ahead_ms, log_ms: None, queries }, out);
+                let Stamp { ahead_ms, skip, .. } = self.stamp(now, at_ms);
+                self.read(now, tag, Reads { at_ms, ahead_ms, skip, log_ms: None, queries }, out);
             }
         }
     }

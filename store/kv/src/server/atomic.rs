@@ -11,7 +11,6 @@ use crate::{
     operation::Operation,
     reply::{Reply, lines},
     transaction::Transaction,
-    wall_clock,
 };
 
 /// The reply to each step, or `None` if a watched key has changed, or else the error line.
@@ -46,8 +45,7 @@ impl Shared {
         let submit = |desk: &mut Desk, commands: &mut Commands<Command>| match atomic {
             Atomic::Operations(operations) => desk.write_atomically(operations, outcome),
             Atomic::Transaction(transaction) => {
-                let at_ms = wall_clock::stamp_ms(commands.wall_clock());
-                desk.submit(Command::Transact { at_ms, transaction }, outcome, commands);
+                desk.submit_with_time(|at_ms| Command::Transact { at_ms, transaction }, outcome, commands);
             }
         };
         self.handle.enter(submit).await.map_err(|_| STOPPED)?;

@@ -27,6 +27,8 @@ const USAGE: &str = "ERR usage: QUORATE INIT, QUORATE MEMBERS, QUORATE MEMBERS A
 pub(crate) struct Known {
     pub(crate) network: quorate_host::Network,
     pub(crate) addresses: BTreeMap<NodeId, Address>,
+    /// Whether the node has a password, but no certificates.
+    pub(crate) rejects_peers: bool,
 }
 
 /// A parsed command.
@@ -92,6 +94,12 @@ pub(super) async fn answer(shared: &Shared, request: Request) -> Reply {
 
 /// Returns the error line if this node may not connect to the address.
 fn check_address(shared: &Shared, address: &Address) -> Result<(), Reply> {
+    if shared.known.rejects_peers {
+        return Err(Reply::error(
+            "ERR a node with a password needs certificates to have peers: restart it with --certificates",
+        ));
+    }
+
     let Some(address) = address.to_socket() else { return Ok(()) };
     shared.known.network.check(address).map_err(|error| Reply::Error(format!("ERR {error}").into()))
 }

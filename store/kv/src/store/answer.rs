@@ -4,6 +4,7 @@ use bytes::Bytes;
 
 use super::{Slot, Store};
 use crate::{
+    clock_step::Skip,
     glob,
     query::{Query, Scan, TtlShape},
     reply::Reply,
@@ -16,12 +17,12 @@ impl Store {
     /// Answers a query. `now_ms` is the caller's wall clock. It affects only a key's remaining TTL, not
     /// whether the key exists.
     pub fn answer(&self, query: &Query, now_ms: u64) -> Reply {
-        self.answer_ahead(query, now_ms, 0)
+        self.answer_ahead(query, now_ms, 0, Skip::default())
     }
 
     /// Answers a query while the log's time is `ahead_ms` ahead of the wall clock. A key then expires that
-    /// much earlier than the log says.
-    pub(crate) fn answer_ahead(&self, query: &Query, now_ms: u64, ahead_ms: u64) -> Reply {
+    /// much earlier than the log says. Its TTL does not include the time that the log will skip.
+    pub(crate) fn answer_ahead(&self, query: &Query, now_ms: u64, ahead_ms: u64, skip: Skip) -> Reply {
         match query {
             Query::Get { key } => Reply::optional(self.value(key)),
             Query::GetAll { keys } => {
@@ -37,7 +38,7 @@ impl Store {
                 let exists = self.get(&Slot::of(key)).is_some();
                 Reply::Simple(if exists { STRING } else { "none" }.into())
             }
-            Query::Ttl { key, shape } => self.ttl(key, *shape, now_ms, ahead_ms),
+            Query::Ttl { key, shape } => self.ttl(key, *shape, now_ms, ahead_ms, skip),
             Query::Keys { pattern } => self.keys(pattern),
             Query::Scan(scan) => self.scan(scan),
             Query::DbSize => Reply::count(self.items.len()),
@@ -69,7 +70,7 @@ impl Store {
         self.get(&Slot::of(key)).map(|item| item.value.clone())
     }
 
-    fn ttl(&self, key: &Bytes, shape: TtlShape, now_ms: u64, ahead_ms: u64) -> Reply {
+    fn ttl(&self, key: &Bytes, shape: TtlShape, now_ms: u64, ahead_ms: u64, skip: Skip) -> Reply {
         let Some(item) = self.get(&Slot::of(key)) else { return Reply::Integer(NO_KEY) };
         let Some(at_ms) = item.ends_at_ms else { return Reply::Integer(NO_EXPIRY) };
 
@@ -78,7 +79,7 @@ impl Store {
             at_ms.saturating_sub(ahead_ms)
         } else {
             let log_now_ms = now_ms.saturating_add(ahead_ms).max(self.log_time_ms);
-            at_ms.saturating_sub(log_now_ms)
+            skip.subtract_from(at_ms.saturating_sub(log_now_ms))
         };
         let rounded_seconds = milliseconds.saturating_add(500) / 1_000;
         Reply::count(if shape.milliseconds { milliseconds } else { rounded_seconds })

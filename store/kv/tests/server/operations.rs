@@ -167,20 +167,28 @@ pub(crate) async fn members_are_shown_and_changed_by_a_hidden_command() {
         expect(&mut client, format!("{wrong}\r\n").as_bytes(), usage).await;
     }
 
+    node.stop().await.unwrap();
+}
+
+#[tokio::test]
+async fn a_wrong_membership_change_is_rejected() {
+    let (node, _directory) = start(|_| ()).await;
+    let mut client = connect(&node).await;
+    let own = node.peer_address();
+    let all_interfaces = SocketAddr::from(([0, 0, 0, 0], own.port()));
+    let not_loopback = format!(
+        "{all_interfaces} is not a loopback address: traffic is neither authenticated nor encrypted, so anyone who can reach the \
+         port could read and change all data"
+    );
+
     for (wrong, error) in [
-        ("ADD two 127.0.0.1:1", "a node id must be a number"),
+        (format!("ADD two {own}").as_str(), "a node id must be a number"),
         ("ADD 2 somewhere", "write the address of a node as host:port"),
-        (
-            "ADD 2 192.0.2.1:1",
-            "192.0.2.1:1 is not a loopback address: traffic is neither authenticated nor encrypted, so anyone who can reach the port could read and change all data",
-        ),
-        (
-            "REPLACE-DISK 1 192.0.2.1:1",
-            "192.0.2.1:1 is not a loopback address: traffic is neither authenticated nor encrypted, so anyone who can reach the port could read and change all data",
-        ),
+        (&format!("ADD 2 {all_interfaces}"), &not_loopback),
+        (&format!("REPLACE-DISK 1 {all_interfaces}"), &not_loopback),
         ("REMOVE 2", "node 2 is not a member; the members are 1"),
         (
-            "REPLACE 1 1 127.0.0.1:1",
+            &format!("REPLACE 1 1 {own}"),
             "the new node needs another id; to keep the id, run `quorate member replace-disk`",
         ),
         (
