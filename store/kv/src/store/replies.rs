@@ -13,7 +13,7 @@ use crate::reply::Reply;
 
 #[derive(Default)]
 pub(super) struct Replies {
-    replies: Vec<Reply>,
+    list: Vec<Reply>,
     /// How many of the first replies have given up their values.
     emptied: usize,
     /// What those values were, in their order.
@@ -45,11 +45,11 @@ impl BufferId {
 
 impl Replies {
     pub(super) fn with_capacity(replies: usize) -> Self {
-        Self { replies: Vec::with_capacity(replies), ..Self::default() }
+        Self { list: Vec::with_capacity(replies), ..Self::default() }
     }
 
     pub(super) fn push(&mut self, reply: Reply) {
-        self.replies.push(reply);
+        self.list.push(reply);
     }
 
     /// Appends to a value. It is copied only if something other than these replies shares it.
@@ -66,15 +66,15 @@ impl Replies {
 
     /// Returns the replies, each with the values that it had when it was pushed.
     pub(super) fn finish(mut self) -> Vec<Reply> {
-        let values = self.replies[..self.emptied].iter_mut().flat_map(values_of);
+        let values = self.list[..self.emptied].iter_mut().flat_map(values_of);
         for (value, prefix) in values.zip(self.prefixes) {
             *value = self.buffers[prefix.buffer].slice(..prefix.length);
         }
-        self.replies
+        self.list
     }
 
     fn take_values(&mut self) {
-        for value in self.replies[self.emptied..].iter_mut().flat_map(values_of) {
+        for value in self.list[self.emptied..].iter_mut().flat_map(values_of) {
             let value = mem::take(value);
             let buffer = *self.indexes.entry(BufferId::of(&value)).or_insert(self.buffers.len());
             self.prefixes.push(Prefix { buffer, length: value.len() });
@@ -82,7 +82,7 @@ impl Replies {
                 self.buffers.push(value);
             }
         }
-        self.emptied = self.replies.len();
+        self.emptied = self.list.len();
     }
 }
 
