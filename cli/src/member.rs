@@ -254,6 +254,10 @@ impl Change {
                     return Err(Problem::new("another change has reverted this one"));
                 }
                 Ok(view) => {
+                    if let Some(advice) = self.adds.and_then(|id| view.advice_if_restored(id)) {
+                        return Err(Problem::new(advice).hint("the change then completes by itself"));
+                    }
+
                     let message = view.progress_message(started_at.elapsed());
                     if !view.settled {
                         in_progress = Some(view);

@@ -347,6 +347,45 @@ fn a_member_of_a_cluster_of_two_can_move() {
     call(&nodes, 1, &["SET", "a", "1"], "OK");
 }
 
+fn dump_of(nodes: &Nodes) -> String {
+    let dump = nodes.cluster.directory().join("dump").to_str().unwrap().to_owned();
+    crate::common::success("dump", &[&dump, "--client", &nodes.address(1)]);
+    dump
+}
+
+#[test]
+fn the_addition_of_a_restored_node_fails_until_its_directory_is_emptied() {
+    let mut nodes = Nodes::start_with(1, LOG);
+    let dump = dump_of(&nodes);
+    nodes.run(2, nodes.serve(2, [1, 2], &["--restore", &dump]));
+
+    let addition = format!("add 2 {}", nodes.peer_address(2));
+    for _ in 0..2 {
+        let rejected = output_of(nodes.member(&addition));
+        assert_eq!(rejected.status.code(), Some(FAILURE));
+        assert_contains(&stderr(&rejected), "cannot join an existing cluster: empty its");
+    }
+
+    nodes.wipe(2);
+    start_joining(&mut nodes, 2, &[]);
+    eventually("the addition", || output_of(nodes.member(&addition)).status.success().then_some(()));
+}
+
+#[test]
+fn a_restored_sole_initial_member_waits_while_the_cluster_that_has_grown_from_it_runs() {
+    let mut nodes = grow_to_two();
+    call(&nodes, 1, &["SET", "a", "1"], "OK");
+    let dump = dump_of(&nodes);
+    nodes.wipe(1);
+
+    nodes.run(1, nodes.serve(1, [1], &["--restore", &dump]));
+    nodes
+        .running(1)
+        .wait_for("no cluster is created, because a member of an existing one has contacted this node");
+    nodes.kill(2);
+    call(&nodes, 1, &["GET", "a"], "1");
+}
+
 /// A change that waits for a node continues after Ctrl-C, and can be cancelled.
 #[cfg(unix)]
 #[test]

@@ -8,7 +8,8 @@ use quorate_raft::{
 use quorate_subjects::raft::wals::restored_image;
 
 use crate::node::{
-    A, B, C, D, SECOND, add, builder, cluster, listing, node, proposals, rejection, remove_and_add, wipe, writes,
+    A, B, C, D, SECOND, add, builder, cluster, listing, node, proposals, rejection, remove_and_add, wipe,
+    writes,
 };
 
 /// Starts a node with a new WAL, which is empty or holds a backup.
@@ -109,7 +110,10 @@ pub(crate) fn an_addition_waits_until_a_restored_wal_is_emptied() {
     assert!(writes(&mut lab, A, "x"));
     assert_eq!(node(&lab, A).members().wal(D), None);
     assert_eq!(node(&lab, A).last_ignored().map(|ignored| ignored.reason), Some(IgnoreReason::Restored));
-    assert_eq!(rejection(&mut lab, A, &Command::ChangeMembership(vec![add(D)])), Refusal::Restored { node: D });
+    assert_eq!(
+        rejection(&mut lab, A, &Command::ChangeMembership(vec![add(D)])),
+        Refusal::Restored { node: D }
+    );
 
     lab.replace_disk(D, Image::default());
     lab.start(D, builder(D)).unwrap();

@@ -4,14 +4,14 @@
 use std::sync::mpsc;
 
 use quorate_raft::{
-    Body, Builder, Change, Command, Config, ConfigError, Durable as _, Effect, Event, Image, Lab, Message, NodeId, RaftNode,
-    Record, RecordError, RecoverError, Refusal, Seed, Stepper, Time, Voters,
+    Body, Builder, Change, Command, Config, ConfigError, Durable as _, Effect, Event, Image, Lab, Message,
+    NodeId, RaftNode, Record, RecordError, RecoverError, Refusal, Seed, Stepper, Time, Voters,
 };
 use quorate_subjects::raft::create_cluster;
 
 use crate::node::{
-    A, B, C, D, MILLI, add, builder, cluster, listing, message, node, outcome, proposals, rejection, upgraded_cluster,
-    wipe, writes,
+    A, B, C, D, MILLI, add, builder, cluster, listing, message, node, outcome, proposals, rejection,
+    upgraded_cluster, wipe, writes,
 };
 
 const E: NodeId = NodeId(5);
@@ -214,7 +214,8 @@ pub(crate) fn a_wal_with_the_id_zero_survives_a_crash_after_each_record_of_its_n
         lab.run(100 * MILLI);
 
         let leader = node(&lab, A).status();
-        let mut messages: Vec<_> = lab.lost().into_iter().filter(|(from, ..)| *from == A).map(|lost| lost.2).collect();
+        let mut messages: Vec<_> =
+            lab.lost().into_iter().filter(|(from, ..)| *from == A).map(|lost| lost.2).collect();
         if by_snapshot {
             lab.submit(A, Command::Compact { upto: leader.delivered, state: "state".into() });
             lab.run(MILLI);
@@ -246,7 +247,8 @@ fn chunks_of(lab: &Lab<RaftNode>, leader: NodeId, to: NodeId) -> Vec<Message> {
 
     let parts = u32::try_from(chunks.len()).unwrap();
     let term = node(lab, leader).status().term;
-    let bodies = chunks.into_iter().map(|(last, part, bytes)| Body::Snapshot { last, part, parts, bytes, round: 0 });
+    let bodies =
+        chunks.into_iter().map(|(last, part, bytes)| Body::Snapshot { last, part, parts, bytes, round: 0 });
     bodies.map(|body| message(lab, leader, to, term, body)).collect()
 }
 

@@ -47,6 +47,8 @@ struct Member {
     receiving_snapshot: Option<bool>,
     /// Whether it runs with another data directory than the cluster knows. Only the leader reports that.
     has_other_directory: bool,
+    /// Whether that directory was restored from a dump, and so cannot join the cluster.
+    is_restored: bool,
 }
 
 impl View {
@@ -72,6 +74,7 @@ impl View {
                 last_contact_ms: number(line, "contact-ms"),
                 receiving_snapshot: number(line, "snapshot").map(|flag| flag == 1),
                 has_other_directory: number(line, "other-directory") == Some(1),
+                is_restored: number(line, "restored") == Some(1),
             })
         };
 
@@ -123,7 +126,16 @@ impl View {
         if self.waiting.is_some() {
             return vec![self.why_no_leader()];
         }
-        self.members.iter().filter(|member| member.has_other_directory).map(Member::advice).collect()
+        self.members
+            .iter()
+            .filter(|member| member.has_other_directory || member.is_restored)
+            .map(Member::advice)
+            .collect()
+    }
+
+    /// What an operator must do, if this node was restored from a dump.
+    pub(super) fn advice_if_restored(&self, id: u64) -> Option<String> {
+        self.members.iter().find(|member| member.id == id && member.is_restored).map(Member::advice)
     }
 
     /// Describes each member that is not among these nodes, with its address.
@@ -187,6 +199,12 @@ impl Member {
     /// For a member with another data directory.
     fn advice(&self) -> String {
         let Self { id, address, .. } = self;
+        if self.is_restored {
+            return format!(
+                "node {id} was restored from a dump, so it cannot join an existing cluster: empty its data directory, \
+                 and start it without --restore"
+            );
+        }
         format!(
             "node {id} runs with another data directory than the cluster knows: correct its --data, or, if that \
              directory is lost, run `quorate member replace-disk {id} {address}`"

@@ -162,7 +162,7 @@ impl Cluster {
 /// Records that the cluster of a new directory is bootstrapped from existing data, such as a backup. Returns a hash of
 /// the initial members and that data.
 ///
-/// A write-ahead log with an id must record that hash itself. Without an id, nodes with another hash reject this one.
+/// If the write-ahead log has no id, nodes with another hash reject this one.
 /// Two such clusters that start from the same data distinguish their nodes by directory ids, and reject each
 /// other's messages. Such a node does not stop with [`RunError::OtherFolder`](crate::RunError::OtherFolder),
 /// since the peer that knows it by another directory may be left over from an earlier restore.

@@ -8,6 +8,13 @@ pub fn has_wal_id(raft: &RaftNode) -> bool {
     raft.identity().own.wal != WalId::ZERO
 }
 
+/// Whether the node was restored as the only initial member of a cluster that it has not created yet. Its driver submits
+/// `NewCluster`, once no member of an existing cluster contacts the node.
+pub fn is_restored_alone(raft: &RaftNode) -> bool {
+    let identity = raft.identity();
+    identity.stage == Stage::Restored && identity.initial.len() == 1
+}
+
 /// The id of the cluster to which the WAL belongs, if it belongs to one.
 pub fn cluster_of(raft: &RaftNode) -> Option<u64> {
     let identity = raft.identity();

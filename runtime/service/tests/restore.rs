@@ -3,9 +3,10 @@
 
 use std::{fs, net::TcpListener, path::Path};
 
+use quorate_machine::NodeId;
 use quorate_service::{
-    Backup, BackupError, Config, Error, Node, Request, Response, Session, Sessions, StartError, Waiting,
-    block_on,
+    Backup, BackupError, Config, Error, Node, Refusal, Request, Response, Session, Sessions, StartError,
+    Waiting, block_on,
 };
 use quorate_sim::harness::eventually;
 
@@ -191,6 +192,25 @@ fn only_the_owner_can_read_the_directories_of_a_restore() {
 
 fn wait_for(node: &Counters, is_expected: impl Fn(Waiting) -> bool) {
     eventually("the reason", || block_on(node.status()).unwrap().waits_for.filter(|it| is_expected(*it)));
+}
+
+#[test]
+fn an_addition_rejects_a_restored_node() {
+    let folder = tempfile::tempdir().unwrap();
+    let backup = backup_of_twelve(folder.path());
+    let configs = cluster(folder.path(), 3);
+    let nodes: Vec<_> = configs.iter().map(|config| restore(&backup, config)).collect();
+    let address = quorate_service::Address::from(configs[2].listen);
+    eventually("the removal", || block_on(nodes[0].remove(3)).ok());
+    block_on(nodes[2].stop()).unwrap();
+
+    fs::remove_dir_all(folder.path().join("3")).unwrap();
+    let restored = restore(&backup, &configs[2]);
+    let rejection = Error::Refused(Refusal::Restored { node: NodeId(3) });
+    eventually("the rejection", || {
+        (block_on(nodes[0].add(3, address.clone())) == Err(rejection)).then_some(())
+    });
+    stop_all(nodes[..2].iter().chain([&restored]));
 }
 
 #[test]

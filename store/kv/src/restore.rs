@@ -3,18 +3,19 @@
 //! Each initial member writes the same dump into its empty data directory before it starts. So no client can see a part of
 //! the dump, or write before it.
 
-use std::{collections::BTreeSet, io, path::PathBuf, sync::Arc};
+use std::{collections::BTreeSet, io, path::PathBuf, sync::Arc, time::Duration};
 
 use bytes::Bytes;
-use quorate_host::begin_from;
+use quorate_host::{Handle, begin_from};
 use quorate_journal::{Folder, FolderError, Journal, Limits, OpenError, ReadOnlyFolder, RunError, restore};
 use quorate_machine::{NodeId, Seed, Ticket, Time};
 use quorate_raft::{Builder, Index, LogId, RaftNode, Record, RecoverError, Term};
 use quorate_replica::checks::first_records;
 use quorate_wire::Postcard;
 use thiserror::Error;
+use tokio::sync::oneshot;
 
-use crate::{NodeConfig, dump::Dump};
+use crate::{NodeConfig, core::Command, dump::Dump, server::Desk};
 
 /// Where the log of a new cluster begins: after a first entry that the dump stands for.
 const FIRST: LogId = LogId { term: Term(1), index: Index(1) };
@@ -76,6 +77,14 @@ pub fn restore(dump: &Dump, config: &NodeConfig) -> Result<(), RestoreError> {
     let backup = begin_from(&folder, &members, parts.iter().map(|part| &part[..]))?;
     write_records(&folder, config, first_records(raft, FIRST, parts, backup, &Seed::random()))?;
     Ok(restore::finish(&folder)?)
+}
+
+/// A sole restored member needs the request that its restore stands for. The outcome shows in the node's status.
+pub(crate) async fn create_restored_cluster(handle: Handle<Desk>, election_timeout: Duration) {
+    if handle.wait_until_alone(election_timeout).await.is_ok() {
+        let (outcome, _) = oneshot::channel();
+        let _ = handle.enter(|desk, commands| desk.submit(Command::NewCluster, outcome, commands)).await;
+    }
 }
 
 /// The old cluster may have had larger chunks. A snapshot of the store can be divided anywhere.

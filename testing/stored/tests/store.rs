@@ -166,6 +166,44 @@ async fn assert_dump_is_restored(stored: &str) {
     soon(node.stop()).await.unwrap();
 }
 
+/// Nodes 1 and 2 are stored. Node 3 is restored now, so the hash of a dump must never change.
+#[tokio::test]
+async fn a_restore_that_waits_for_a_node_completes() {
+    let data = copy("fea6264d/store-restored");
+    let configs = cluster_configs(data.path());
+    restore(&Dump::read(&path_of("0dc5e1b4/store.dump")).unwrap(), &configs[2]).unwrap();
+    assert_cluster_has_keys(configs).await;
+}
+
+/// Its WALs have no ids, and node 3 has never run.
+#[tokio::test]
+async fn a_majority_that_an_earlier_release_has_restored_still_serves() {
+    let data = copy("0dc5e1b4/store-restored");
+    assert_cluster_has_keys(cluster_configs(data.path()).into_iter().take(2)).await;
+}
+
+fn cluster_configs(data: &Path) -> [NodeConfig; 3] {
+    let peers =
+        BTreeMap::from(addresses([1, 2, 3]).map(|(id, address)| (NodeId(id), address.parse().unwrap())));
+    [1, 2, 3].map(|id| {
+        let identity = Identity { cluster: "quorate".into(), node: NodeId(id) };
+        NodeConfig::new(identity, data.join(id.to_string()), any_port(), peers.clone()).unwrap()
+    })
+}
+
+async fn assert_cluster_has_keys(configs: impl IntoIterator<Item = NodeConfig>) {
+    let mut nodes = Vec::new();
+    for config in configs {
+        nodes.push(Node::start(config).await.unwrap());
+    }
+
+    soon(nodes[0].role().wait_for(|role| role.leader.is_some())).await.unwrap();
+    assert_replies(&nodes[0], &KEPT).await;
+    for node in nodes {
+        soon(node.stop()).await.unwrap();
+    }
+}
+
 #[tokio::test]
 async fn a_node_that_has_stopped_for_a_conflict_does_not_start_and_is_rescued() {
     assert_conflict_is_rescued("bd1ae58f/conflict").await;

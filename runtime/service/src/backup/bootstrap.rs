@@ -85,7 +85,8 @@ pub(crate) fn write_records(
             && let Some(earlier) = &earlier
         {
             let is_restored = identity.stage == Stage::Restored;
-            *identity = if is_restored { Identity { own: earlier.own, ..identity.clone() } } else { earlier.clone() };
+            *identity =
+                if is_restored { Identity { own: earlier.own, ..identity.clone() } } else { earlier.clone() };
         }
         journal.persist::<_, Postcard>(Some(Ticket(ticket)), record)?;
     }

@@ -235,6 +235,9 @@ fn describe(core: &Core, known: &BTreeMap<NodeId, Address>) -> String {
                 text.push_str(" other-directory=1");
             }
         }
+        if raft.has_restored_wal(NodeId(id)) {
+            text.push_str(" restored=1");
+        }
         text.push('\n');
     }
 
