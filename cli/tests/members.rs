@@ -349,7 +349,7 @@ fn a_member_of_a_cluster_of_two_can_move() {
 
 fn dump_of(nodes: &Nodes) -> String {
     let dump = nodes.cluster.directory().join("dump").to_str().unwrap().to_owned();
-    crate::common::success("dump", &[&dump, "--client", &nodes.address(1)]);
+    success("dump", &[&dump, "--client", &nodes.address(1)]);
     dump
 }
 

@@ -241,7 +241,7 @@ fn chunks_of(lab: &Lab<RaftNode>, leader: NodeId, to: NodeId) -> Vec<Message> {
     let mut chunks = Vec::new();
     node(lab, leader).checkpoint(&mut |record| {
         if let Record::Part { last, part, bytes } = record {
-            chunks.push((last, part, bytes));
+            chunks.push((last, part, bytes.into_stored()));
         }
     });
 

@@ -44,7 +44,7 @@ impl ClockStep {
 
 impl Skip {
     /// Converts a client's TTL to the log's time.
-    pub(crate) const fn add_to(self, ttl_ms: i64) -> i64 {
+    pub(crate) fn add_to(self, ttl_ms: i64) -> i64 {
         if ttl_ms.unsigned_abs() < self.after_ms {
             return ttl_ms;
         }

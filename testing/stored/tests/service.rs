@@ -203,10 +203,9 @@ async fn assert_restored_cluster_continues(stored: &Stored) {
     stop(&nodes).await;
 }
 
-/// Node 3 belongs to another cluster of the same name, which also has no id in Raft. A node that ignored its stored cluster
-/// id would accept it.
+/// The stored cluster has no id in Raft. Node 3 has the same name and the same backup.
 #[tokio::test]
-async fn a_stored_cluster_id_keeps_other_clusters_out() {
+async fn a_cluster_that_an_earlier_release_has_restored_rejects_a_restored_node() {
     let data = copy("1be35dc3/restored");
     let addresses = addresses([1, 2, 3]);
     let state = || Sessions::new(Lines::default());
@@ -218,7 +217,10 @@ async fn a_stored_cluster_id_keeps_other_clusters_out() {
     expect(&nodes, &[], &lines(&["third session"])).await;
 
     let added = soon(nodes[0].add(3, addresses[2].1.parse().unwrap())).await;
-    assert_eq!(added, Err(Error::OtherCluster { node: 3 }));
+    assert_eq!(
+        added,
+        Err(Error::Refused(quorate_raft::Refusal::Restored { node: quorate_machine::NodeId(3) }))
+    );
 
     stop(&nodes).await;
     stop(&[other]).await;

@@ -37,11 +37,11 @@ fn image_with_id_zero() -> Image {
 const RESTORED_IMAGE: Option<common::RestoredImage> = Some(restored_image);
 
 /// The disk of a node that is restored from a backup. The register has its initial value only in backup 1.
-pub fn restored_image(id: NodeId, list: &[NodeId], backup: u64, seed: &Seed) -> Image {
+pub fn restored_image(id: NodeId, initial: &[NodeId], backup: u64, seed: &Seed) -> Image {
     let last = LogId { term: Term(1), index: Index(1) };
     let state = [(backup - 1) << 32, last.index.0, 0];
 
-    let mut records = vec![Record::Identity(Identity::restored(id, list, backup, seed))];
+    let mut records = vec![Record::Identity(Identity::restored(id, initial, backup, seed))];
     records.push(Record::Vote { term: last.term, vote: None });
     for (part, field) in (0..).zip(state) {
         records.push(Record::Part {
