@@ -299,7 +299,7 @@ pub(crate) fn a_leader_with_the_database_of_an_earlier_cluster_stops() {
     fs::rename(cluster.path(1).join("raft.wal"), earlier.join("raft.wal")).unwrap();
     fs::remove_dir_all(cluster.path(1)).unwrap();
     fs::rename(earlier, cluster.path(1)).unwrap();
-    cluster.spawn("start", 1).assert_fails("the database belongs to cluster");
+    assert_rejected(&mut cluster.command("start", 1), "the database belongs to cluster");
 }
 
 pub(crate) fn only_new_creates_a_cluster_and_only_once() {

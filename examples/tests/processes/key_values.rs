@@ -223,7 +223,7 @@ fn a_new_cluster_starts_from(backup: &Path, checksum: &str, mut count: u64) {
     let rescued = second.directory().join("rescued");
     second.spawn(&format!("rescue={}", rescued.display()), 1).finish();
     let mut third = cluster::<3>();
-    third.start_each(&format!("restore={}", rescued.display()), [1, 2]);
+    third.start_each(&format!("restore={}", rescued.display()), 1..=3);
     assert_eq!(third[2].ask("get count"), count.to_string());
 }
 
