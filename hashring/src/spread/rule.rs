@@ -123,10 +123,11 @@ pub enum RuleError {
         /// The widest level of the rule.
         level: usize,
     },
-    /// The rule is even, but a slot lacks replicas: the table has too few failure domains, or is not rebalanced yet.
+    /// The rule is even, but all slots lack replicas: the table has too few failure domains, or is not rebalanced yet.
     #[error(
-        "the rule asks for {copies} replicas, but a slot has only {placed}, and can have only one per failure domain; add \
-         domains and rebalance the table, or accept fewer replicas with `strict({level})` instead of `even({level})`"
+        "the rule asks for {copies} replicas, but no slot has more than {placed}, and each can have only one per failure \
+         domain; add domains and rebalance the table, or accept fewer replicas with `strict({level})` instead of \
+         `even({level})`"
     )]
     #[non_exhaustive]
     MissingReplicas {
@@ -134,7 +135,7 @@ pub enum RuleError {
         level: usize,
         /// The replication factor of the rule.
         copies: u16,
-        /// The fewest replicas that a slot has.
+        /// The most replicas that a slot has.
         placed: usize,
     },
 }
