@@ -23,7 +23,7 @@ fn to_ntp64(stamp: HlcStamp) -> Option<u64> {
 }
 
 #[test]
-fn timestamps_keep_their_order_and_convert_back() -> Result<(), quorate_vclock::HlcError> {
+fn timestamps_keep_their_order_and_convert_back() {
     let stored = (1_700_000_000 << 32) + (1 << 31); // half a second after 1,700,000,000 s
     assert_eq!(from_ntp64(stored), HlcStamp::new(1_700_000_000_500, 0));
     for ntp in [0, stored - 1, stored, stored + 4_294_966, u64::MAX - 1] {
@@ -34,9 +34,8 @@ fn timestamps_keep_their_order_and_convert_back() -> Result<(), quorate_vclock::
 
     // At startup, continue after the greatest stored timestamp.
     let clock =
-        quorate_vclock::SystemHlc::new(std::time::Duration::from_millis(500), Some(from_ntp64(stored)))?;
+        quorate_vclock::SystemHlc::new(std::time::Duration::from_millis(500), Some(from_ntp64(stored)));
     assert!(to_ntp64(clock.now()) > Some(stored));
-    Ok(())
 }
 
 /// This file has the guide's code between its header and its tests.

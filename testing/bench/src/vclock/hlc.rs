@@ -48,7 +48,7 @@ fn new_hlc() -> Hlc {
 
 fn new_system_hlc() -> SystemHlc {
     PHYSICAL.store(STEP, Ordering::Relaxed);
-    SystemHlc::with_clock(Duration::MAX, None, physical_time).expect("nothing is stored")
+    SystemHlc::with_clock(Duration::MAX, None, physical_time)
 }
 
 /// Advances the physical clock and returns its time.
@@ -110,7 +110,7 @@ fn stamps(label: &str, step: u64) -> Contest {
 /// `uhlc` has its default settings, and `SystemHlc` the same maximum drift.
 fn system_stamps() -> Contest {
     let mut plain = new_hlc();
-    let locked = SystemHlc::new(Duration::from_millis(500), None).expect("nothing is stored");
+    let locked = SystemHlc::new(Duration::from_millis(500), None);
     let peer = HLC::default();
     let millis =
         || UNIX_EPOCH.elapsed().map_or(0, |elapsed| u64::try_from(elapsed.as_millis()).unwrap_or(u64::MAX));

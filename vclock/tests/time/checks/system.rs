@@ -21,7 +21,7 @@ fn wall() -> SystemTime {
 
 fn clock_at_noon(max_drift: Duration) -> SystemHlc {
     MILLIS.set(NOON);
-    SystemHlc::with_clock(max_drift, None, wall).unwrap()
+    SystemHlc::with_clock(max_drift, None, wall)
 }
 
 /// The wall clock jumps by up to an hour in both directions. The model is an `Hlc` without a drift limit.
@@ -91,10 +91,14 @@ pub(crate) fn every_stamp_can_be_packed() {
 pub(crate) fn a_restarted_clock_continues_after_the_stored_stamp() {
     let max_drift = Duration::from_millis(500);
     let stored = clock_at_noon(max_drift).update(HlcStamp::new(NOON + 500, 0)).unwrap();
-    let restart = |last| SystemHlc::with_clock(max_drift, Some(last), wall).map(|clock| clock.now());
-    assert_eq!(restart(stored), Ok(HlcStamp::new(NOON + 500, 2)));
+    let restart = |last| SystemHlc::with_clock(max_drift, Some(last), wall).now();
+    assert_eq!(restart(stored), HlcStamp::new(NOON + 500, 2));
 
-    MILLIS.set(NOON - 1);
-    assert_eq!(restart(stored), Err(HlcError::LocalAhead { by: 501, max: 500 }));
-    assert!(restart(HlcStamp::new(u64::MAX, u32::MAX)).is_err());
+    // The wall clock was stepped back, or the host has booted without the time.
+    for millis in [NOON - 1, NOON - 3_600_000, 0] {
+        MILLIS.set(millis);
+        assert_eq!(restart(stored), HlcStamp::new(NOON + 500, 2));
+    }
+
+    assert_eq!(restart(HlcStamp::new(u64::MAX, u32::MAX)).wall, u64::MAX, "the time wraps around");
 }

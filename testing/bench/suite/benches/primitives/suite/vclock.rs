@@ -26,7 +26,7 @@ pub(super) fn measure(group: &mut Group<'_>) {
         }
         assert!(register.values().eq([&(OPERATIONS - 1)]));
     });
-    let system_hlc = || SystemHlc::new(Duration::from_millis(500), None).expect("nothing is stored");
+    let system_hlc = || SystemHlc::new(Duration::from_millis(500), None);
     group.bench("SystemHlc, timestamp", OPERATIONS, system_hlc, |clock| {
         assert!((0..OPERATIONS).map(|_| clock.now()).is_sorted_by(|earlier, later| earlier < later));
     });
