@@ -13,12 +13,21 @@ pub struct Config {
     /// Further secrets, for receiving only.
     pub(crate) accepted: Vec<String>,
     pub(crate) encryption: Encryption,
+    /// Set if the configuration file itself has a secret. The member then does not start.
+    pub(crate) secret_field: Option<SecretField>,
     /// The id with which the configuration was created.
     pub(crate) id: NodeId,
     /// The settings of gossip, which must be the same on all members. `gossip.address` is the advertised host
     /// and port; if it is empty, the listen address is advertised. Leave `gossip.id` as it is, or the member does
     /// not start.
     pub gossip: quorate_gossip::Config,
+}
+
+/// A field of a configuration file that has a secret or a key, and the field to use instead.
+#[derive(Clone, Copy)]
+pub(crate) struct SecretField {
+    pub(crate) field: &'static str,
+    pub(crate) replacement: &'static str,
 }
 
 /// The settings for encryption. Only a member on loopback may do without a key.
@@ -60,6 +69,7 @@ impl Config {
             secret: secret.into(),
             accepted: Vec::new(),
             encryption: Encryption::default(),
+            secret_field: None,
             id: gossip.id,
             gossip,
         }
@@ -139,7 +149,7 @@ impl Config {
 
 impl fmt::Debug for Config {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { listen, secret: _, accepted: _, encryption, id: _, gossip } = self;
+        let Self { listen, secret: _, accepted: _, encryption, secret_field: _, id: _, gossip } = self;
         f.debug_struct("Config")
             .field("listen", listen)
             .field("encrypts", &encryption.key.is_some())

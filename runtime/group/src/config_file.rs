@@ -13,6 +13,7 @@ use serde::{
 
 use crate::{
     Config,
+    config::SecretField,
     secret_file::{SecretFileError, read_key, read_secret},
 };
 
@@ -76,20 +77,25 @@ enum Preset {
 }
 
 /// Reads a configuration file, which the crate's `docs/guide.md` describes, and the files of the secrets and keys that it
-/// names.
+/// names. If it has a secret itself, [`Member::start`](crate::Member::start) rejects the result.
 impl<'de> Deserialize<'de> for Config {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let Table::<ConfigFile>(mut file) = Table::deserialize(deserializer)?;
 
-        // These errors arise after the table is read, so that the format does not quote a line that has a secret.
-        file.check_no_secrets().map_err(D::Error::custom)?;
+        // An error of the format can quote the whole file. So if that has a secret, it is `Member::start` that fails.
+        if let Some(field) = file.secret_field() {
+            let mut config = Self::new(file.id.0, file.listen.0, "");
+            config.secret_field = Some(field);
+            return Ok(config);
+        }
+
         let Text(secret_file) = file.secret_file.take_required("secret_file")?;
         file.into_config(&secret_file).map_err(D::Error::custom)
     }
 }
 
 impl ConfigFile {
-    fn check_no_secrets(&self) -> Result<(), String> {
+    fn secret_field(&self) -> Option<SecretField> {
         let fields = [
             (&self.secret, "secret", "secret_file"),
             (&self.accept_secrets, "accept_secrets", "accept_secret_files"),
@@ -98,13 +104,10 @@ impl ConfigFile {
         ];
         for (value, field, replacement) in fields {
             if value.0.is_some() {
-                return Err(format!(
-                    "a configuration file must not have `{field}`, because its errors can quote it: move each value \
-                     into a file of its own, and give the path in `{replacement}`"
-                ));
+                return Some(SecretField { field, replacement });
             }
         }
-        Ok(())
+        None
     }
 
     fn into_config(self, secret_file: &str) -> Result<Config, String> {

@@ -57,6 +57,18 @@ pub enum Error {
     /// A secret is empty, which would let anyone join.
     #[error("the group's secret is empty")]
     NoSecret,
+    /// The configuration file has a secret or a key, instead of the path of its file.
+    #[error(
+        "a configuration file must not have `{field}`, because its errors can quote it: move each value into a file of \
+         its own, and give the path in `{replacement}`"
+    )]
+    #[non_exhaustive]
+    SecretInConfigFile {
+        /// The field that has it.
+        field: &'static str,
+        /// The field to use instead.
+        replacement: &'static str,
+    },
     /// A member that does not [encrypt](crate::Config::encrypt) would listen on, advertise or send to an address
     /// beyond loopback.
     #[error(

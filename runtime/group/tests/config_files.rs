@@ -1,6 +1,6 @@
 //! The settings of a group in configuration files.
 
-use std::{fs, time::Duration};
+use std::{collections::BTreeMap, fs, time::Duration};
 
 use quorate_group::{Config, GossipBuilder, Member, NodeId};
 use quorate_subjects::config_files::{
@@ -118,23 +118,39 @@ fn a_size_may_have_a_unit() {
     assert_reads(&sizes_as_text(&file), &Loader::Json.load(&file).unwrap());
 }
 
-/// `{:?}` is what a `main` prints that returns the error.
-#[test]
-fn a_secret_in_the_file_is_rejected_with_the_remedy_and_is_not_printed() {
+/// The file has the group's settings as one of its tables. Returns what a `main` can print of the error.
+async fn error_of_program(file: &str) -> String {
+    match toml::from_str::<BTreeMap<String, Config>>(file) {
+        Ok(settings) => {
+            let error = Member::start(settings["group"].clone()).await.err().expect("it must not start");
+            format!("{error} {error:?}")
+        }
+        Err(error) => format!("{error} {error:?}"),
+    }
+}
+
+#[tokio::test]
+async fn a_secret_in_the_file_is_rejected_with_the_remedy_and_is_not_printed() {
     let cases = [
         (format!("secret = '{KEY}'"), "`secret_file`"),
         (format!("secret = '{KEY}'\nkey = '{KEY}'"), "`secret_file`"),
         (format!("key = '{KEY}'"), "`key_file`"),
         (format!("accept_secrets = ['{KEY}']"), "`accept_secret_files`"),
         (format!("accept_keys = ['{KEY}']"), "`accept_key_files`"),
-        (format!("secret_file = '{KEY}'"), "`secret_file`: cannot read"),
+        (format!("secret_file = 'missing'\nkey = '{KEY}'"), "`key_file`"),
     ];
     for (lines, remedy) in cases {
-        let file = format!("id = 3\nlisten = '127.0.0.1:0'\n{lines}\n");
-        let error = toml::from_str::<Config>(&file).unwrap_err();
-        let printed = format!("{error} {error:?}");
-        assert!(printed.contains(remedy) && !printed.contains(KEY), "{printed}");
+        let table = format!("id = 3\nlisten = '127.0.0.1:0'\n{lines}");
+        for file in [format!("[group]\n{table}"), format!("group = {{ {} }}", table.replace('\n', ", "))] {
+            let printed = error_of_program(&file).await;
+            assert!(printed.contains(remedy) && !printed.contains(KEY), "{printed}");
+        }
     }
+
+    let file = format!("id = 3\nlisten = '127.0.0.1:0'\nsecret_file = '{KEY}'\n");
+    let error = toml::from_str::<Config>(&file).unwrap_err();
+    let printed = format!("{error} {error:?}");
+    assert!(printed.contains("`secret_file`: cannot read") && !printed.contains(KEY), "{printed}");
 
     let error = yaml_serde::from_str::<Config>(&format!("id = 3\nsecret = \"{SECRET}\"\n")).unwrap_err();
     assert!(!error.to_string().contains(SECRET), "{error}");
