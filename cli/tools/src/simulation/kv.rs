@@ -1,6 +1,6 @@
 //! Simulated nodes of the example key-value store. Histories of GET, SET, SET NX, APPEND and DEL must be
-//! linearizable, no command may be applied twice, nodes that have applied the same entries must be equal, and
-//! each command must end with exactly one event.
+//! linearizable, no command may be applied twice, nodes that have applied the same entries must be equal, a lock
+//! must outlast a forward step of the wall clock, and each command must end with exactly one event.
 #![allow(clippy::unwrap_used, clippy::panic, reason = "a simulation fails loudly")]
 
 use core::time::Duration;
@@ -10,7 +10,7 @@ use bytes::Bytes;
 use litemap::LiteMap;
 use quorate_consistency::spec::{self, KvOp, KvRet};
 use quorate_kv::{
-    Condition, End, Expiry, Operation, Query, Reply, Set, SetAnswer, Store,
+    ClockStep, Condition, End, Expiry, Operation, Query, Reply, Set, SetAnswer, Store,
     core::{Command, Config, Core, Event, Failure},
 };
 use quorate_machine::{Effect, EffectOf, NodeId, Rng, Tag};
@@ -33,6 +33,16 @@ const KEYS: u64 = 3;
 const IN_BATCHES: &str = "a snapshot was written to disk in several lots";
 /// The key that clients read from a dump.
 const DUMPED_KEY: u64 = 0;
+
+/// The wall clock at the start, in 1970.
+const START_MS: u64 = 1_000_000;
+const YEAR_MS: u64 = 365 * 86_400_000;
+/// The correction of the wall clock, which each host has noticed at its start, and follows later.
+const CLOCK_STEP: ClockStep = ClockStep { at_ms: START_MS + YEAR_MS / 2, by_ms: 50 * YEAR_MS };
+/// A key whose TTL is longer than any run, but shorter than that step.
+const LOCK_KEY: &[u8] = b"lock";
+/// How long after its start a node tries to acquire the lock.
+const LOCK_DELAY: Duration = Duration::from_secs(1);
 
 /// The operations on a key, with their results.
 type Op = Call<KvOp<u64>, KvRet>;
@@ -67,8 +77,7 @@ impl Subject for Kv {
     fn command(&self, k: u64, rng: &mut Rng) -> Command {
         let key = rng.below(KEYS);
         let value = format!("{k},");
-        // The wall-clock time of the commands advances by 5 ms each.
-        let at_ms = 1_000_000 + k * 5;
+        let at_ms = wall_clock_ms(k);
         let operation = match rng.below(10) {
             0 => return Command::Read { at_ms, queries: vec![Query::Dump] },
             1..4 => return Command::Read { at_ms, queries: vec![Query::Get { key: key_name(key) }] },
@@ -121,10 +130,18 @@ impl Subject for Kv {
             raft_spec::invariant::<Self>(settings, Core::raft, |_| None),
             Box::new(OncePerCommand),
             Box::new(RepliesShareValues),
+            Box::new(LockLasts::default()),
             Box::new(ReplicasAgree::default()),
             Box::new(Linearizable::new(spec::Kv::new(None))),
         ]
     }
+}
+
+/// The wall clock advances by 5 ms with each command. Random plans have every fifth command after all others, so these
+/// come after the step.
+const fn wall_clock_ms(k: u64) -> u64 {
+    let step_ms = if k % 5 == 4 { CLOCK_STEP.by_ms } else { 0 };
+    START_MS + k * 5 + step_ms
 }
 
 fn key_name(key: u64) -> Bytes {
@@ -142,6 +159,17 @@ fn set_expiring_key() -> Operation {
     let value = Bytes::from_static(b"life");
     let expiry = Expiry::Ends(End::AfterMs(20));
     Operation::Set(Set { key, value, condition: Condition::Always, expiry, answer: SetAnswer::Status })
+}
+
+fn acquire_lock() -> Command {
+    let set = Set {
+        key: LOCK_KEY.into(),
+        value: Bytes::new(),
+        condition: Condition::Absent,
+        expiry: Expiry::Ends(End::AfterMs(YEAR_MS.cast_signed())),
+        answer: SetAnswer::Flag,
+    };
+    Command::Write { at_ms: START_MS, operations: vec![Operation::Set(set)] }
 }
 
 fn append_to_audit_key(k: u64) -> Operation {
@@ -220,6 +248,11 @@ fn result_of(op: &KvOp<u64>, replies: &[Reply]) -> KvRet {
 impl App<Core> for Client {
     type Op = Op;
 
+    fn on_start(&mut self, answers: &mut Answers<'_, Command, Op>) {
+        answers.submit(Command::ClockStep(Some(CLOCK_STEP)));
+        answers.submit_after(LOCK_DELAY, acquire_lock());
+    }
+
     fn on_client(&mut self, _: u64, tag: Tag, command: &Command, answers: &mut Answers<'_, Command, Op>) {
         let Some(op) = operation_of(command) else { return };
         self.pending.insert(tag, op.clone());
@@ -291,6 +324,30 @@ impl Invariant<Kv> for RepliesShareValues {
                     step.node
                 ));
             }
+        }
+        Ok(())
+    }
+}
+
+/// The lock does not end when the log's time follows the step of the wall clock.
+#[derive(Default)]
+struct LockLasts {
+    /// The index at which a store first had the lock.
+    held_since: Option<Index>,
+}
+
+impl Invariant<Kv> for LockLasts {
+    fn name(&self) -> &'static str {
+        "a lock lasts for its TTL"
+    }
+
+    fn after(&mut self, view: &View<'_, Kv>, step: &Step<'_, Kv>) -> Result<(), String> {
+        let Some(core) = view.node(step.node).and_then(|node| node.machine()) else { return Ok(()) };
+        let is_held = core.store().answer(&Query::Get { key: LOCK_KEY.into() }, 0) != Reply::Nil;
+        if is_held {
+            self.held_since.get_or_insert_with(|| core.applied());
+        } else if self.held_since.is_some_and(|since| since <= core.applied()) {
+            return Err(format!("the lock has ended on {} at {:?}", step.node, core.applied()));
         }
         Ok(())
     }
