@@ -386,6 +386,20 @@ fn a_restored_sole_initial_member_waits_while_the_cluster_that_has_grown_from_it
     call(&nodes, 1, &["GET", "a"], "1");
 }
 
+/// The operator corrects the options, but keeps the restored directory.
+#[test]
+fn a_restored_sole_initial_member_also_waits_after_a_restart_with_another_list() {
+    let mut nodes = grow_to_two();
+    let dump = dump_of(&nodes);
+    nodes.wipe(1);
+
+    for (peers, flags) in [(1..=1, &["--restore", &dump][..]), (1..=2, &[]), (1..=2, &["--join"])] {
+        nodes.run(1, nodes.serve(1, peers, flags));
+        nodes.running(1).wait_for("no cluster is created");
+        nodes.kill(1);
+    }
+}
+
 /// A change that waits for a node continues after Ctrl-C, and can be cancelled.
 #[cfg(unix)]
 #[test]

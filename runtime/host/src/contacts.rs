@@ -16,7 +16,9 @@ use crate::{Wal, transport::Notice, wall_clock::CHECK_EVERY};
 /// The notices that this node has received from the members of any cluster.
 #[derive(Debug)]
 pub(crate) struct Contacts {
-    /// The longest pause between a member's attempts to connect. `None` if this node need not listen.
+    /// Whether the configuration lists this node as the only initial member.
+    pub(crate) is_alone: bool,
+    /// The longest pause between a member's attempts to connect. `None` if no member can know this node's address.
     redial_max: Option<Duration>,
     latest: watch::Sender<Latest>,
 }
@@ -29,9 +31,9 @@ struct Latest {
 }
 
 impl Contacts {
-    pub(crate) fn new(redial_max: Option<Duration>) -> Self {
+    pub(crate) fn new(is_alone: bool, redial_max: Option<Duration>) -> Self {
         let latest = watch::Sender::new(Latest { member: None, at: Instant::now() });
-        Self { redial_max, latest }
+        Self { is_alone, redial_max, latest }
     }
 
     /// The host begins to accept connections.
