@@ -400,6 +400,21 @@ fn a_restored_sole_initial_member_also_waits_after_a_restart_with_another_list()
     }
 }
 
+/// Raft remembers node 2 for twenty heartbeats, which is longer than the host listens for it.
+#[test]
+fn a_restored_sole_initial_member_with_slow_heartbeats_serves_once_the_earlier_cluster_has_stopped() {
+    let mut nodes = grow_to_two();
+    call(&nodes, 1, &["SET", "a", "1"], "OK");
+    let dump = dump_of(&nodes);
+    nodes.wipe(1);
+
+    let flags = ["--restore", &dump, "--election-timeout", "700ms", "--heartbeat", "350ms"];
+    nodes.run(1, nodes.serve(1, [1], &flags));
+    nodes.running(1).wait_for("node 2 belongs to an existing cluster");
+    nodes.kill(2);
+    call(&nodes, 1, &["GET", "a"], "1");
+}
+
 /// A change that waits for a node continues after Ctrl-C, and can be cancelled.
 #[cfg(unix)]
 #[test]
