@@ -383,6 +383,8 @@ fn a_restored_sole_initial_member_waits_while_the_cluster_that_has_grown_from_it
         .running(1)
         .wait_for("no cluster is created, because a member of an existing one has contacted this node");
     nodes.kill(2);
+    nodes.kill(1);
+    nodes.run(1, nodes.serve(1, [1], &[]));
     call(&nodes, 1, &["GET", "a"], "1");
 }
 
@@ -398,21 +400,6 @@ fn a_restored_sole_initial_member_also_waits_after_a_restart_with_another_list()
         nodes.running(1).wait_for("no cluster is created");
         nodes.kill(1);
     }
-}
-
-/// Raft remembers node 2 for twenty heartbeats, which is longer than the host listens for it.
-#[test]
-fn a_restored_sole_initial_member_with_slow_heartbeats_serves_once_the_earlier_cluster_has_stopped() {
-    let mut nodes = grow_to_two();
-    call(&nodes, 1, &["SET", "a", "1"], "OK");
-    let dump = dump_of(&nodes);
-    nodes.wipe(1);
-
-    let flags = ["--restore", &dump, "--election-timeout", "700ms", "--heartbeat", "350ms"];
-    nodes.run(1, nodes.serve(1, [1], &flags));
-    nodes.running(1).wait_for("node 2 belongs to an existing cluster");
-    nodes.kill(2);
-    call(&nodes, 1, &["GET", "a"], "1");
 }
 
 /// A change that waits for a node continues after Ctrl-C, and can be cancelled.

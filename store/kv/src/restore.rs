@@ -10,7 +10,7 @@ use quorate_host::{Handle, begin_from};
 use quorate_journal::{Folder, FolderError, Journal, Limits, OpenError, ReadOnlyFolder, RunError, restore};
 use quorate_machine::{NodeId, Seed, Ticket, Time};
 use quorate_raft::{Builder, Index, LogId, RaftNode, Record, RecoverError, Term};
-use quorate_replica::checks::{first_records, is_restored_alone};
+use quorate_replica::checks::first_records;
 use quorate_wire::Postcard;
 use thiserror::Error;
 use tokio::sync::oneshot;
@@ -79,16 +79,12 @@ pub fn restore(dump: &Dump, config: &NodeConfig) -> Result<(), RestoreError> {
     Ok(restore::finish(&folder)?)
 }
 
-/// A sole restored member needs the request that its restore stands for. Raft rejects it while it remembers a member of
-/// another cluster, which can be for longer than the host listens.
+/// A sole restored member needs the request that its restore stands for. There is one attempt per start, so that a later outage
+/// of an existing cluster creates no second one.
 pub(crate) async fn create_restored_cluster(handle: Handle<Desk>, election_timeout: Duration) {
-    while handle.inspect(|core, _| is_restored_alone(core.raft())).await == Ok(true) {
-        if handle.wait_until_alone(election_timeout).await.is_err() {
-            return;
-        }
+    if handle.listen_with_any_list(election_timeout).await == Ok(None) {
         let (outcome, _) = oneshot::channel();
         let _ = handle.enter(|desk, commands| desk.submit(Command::NewCluster, outcome, commands)).await;
-        tokio::time::sleep(election_timeout).await;
     }
 }
 
