@@ -4,7 +4,7 @@ use core::time::Duration;
 
 use quorate_machine::NodeId;
 use quorate_quorum::Voters;
-use quorate_raft::{Body, Entry, Envelope, Members, Message, Payload, Role};
+use quorate_raft::{Body, Entry, Envelope, Members, Message, Payload, Refusal, Role};
 use quorate_replica::{Change, Command, Config, Event, Failure};
 
 use crate::lab::{TextLab, Texts, config, started_lab};
@@ -168,6 +168,47 @@ pub(crate) fn a_learner_that_moves_stays_one() {
     lab.submit(leader, Command::Change(add));
     lab.run(Duration::from_secs(1));
     assert_eq!(lab.node(leader).unwrap().raft().members().target(), IDS);
+}
+
+/// The follower has missed the addition of the member, so its driver has not checked the address.
+#[test]
+pub(crate) fn an_addition_does_not_become_a_move() {
+    let all = [1, 2, 3, 4].map(NodeId);
+    let mut lab: TextLab = started_lab(0, &all, |id| {
+        let raft = quorate_raft::Config::new(id, Voters::majority(all).unwrap());
+        (Config::new(raft), Texts::default())
+    });
+    lab.run(Duration::from_secs(3));
+    let leader = all.into_iter().find(|id| lab.node(*id).unwrap().role() == Role::Leader).unwrap();
+    let mut others = all.into_iter().filter(|id| *id != leader);
+    let follower = others.next().unwrap();
+    let member = others.next().unwrap();
+    let add = |address: &'static str| {
+        Command::Change(Change { add: vec![(member, address.into())], remove: vec![] })
+    };
+
+    lab.submit(leader, Command::Change(Change { add: vec![], remove: vec![member] }));
+    lab.run(Duration::from_secs(1));
+    lab.lose(move |_, to, _| to == follower);
+    lab.submit(leader, add("right"));
+    lab.run(Duration::from_secs(1));
+    assert!(lab.node(leader).unwrap().raft().members().voters().contains(member));
+
+    let mistake = lab.submit(follower, add("wrong"));
+    let repetition = lab.submit(follower, add("right"));
+    lab.lose(|_, _, _| false);
+    lab.run(Duration::from_secs(3));
+
+    let events = lab.take_events();
+    let outcome = |tag| events.iter().map(|(_, event)| event).find(|event| event.tag() == Some(tag)).unwrap();
+    let rejection = Failure::Refused(Refusal::Changing);
+    assert!(
+        matches!(outcome(mistake), Event::Failed { failure, .. } if *failure == rejection),
+        "{:?}",
+        outcome(mistake)
+    );
+    assert!(matches!(outcome(repetition), Event::Done { .. }), "{:?}", outcome(repetition));
+    assert_eq!(lab.node(leader).unwrap().raft().address(member).unwrap(), "right");
 }
 
 /// The follower gets the entry of its change only when the others have committed it.
