@@ -12,8 +12,8 @@ use std::{
     time::Duration,
 };
 
-use quorate_host::{AcceptError, Connection, Dialer};
-use quorate_machine::Tag;
+use quorate_host::{AcceptError, Address, Connection, Dialer};
+use quorate_machine::{NodeId, Tag};
 use tokio::{
     io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _, DuplexStream, ReadBuf, duplex, join},
     sync::mpsc,
@@ -148,6 +148,32 @@ async fn a_node_reconnects_after_a_panic_in_a_dialed_stream() {
     wait_until("a connection", || node.metrics.connections_made() >= 4).await;
     node.stop().await;
     receiver.stop().await;
+}
+
+#[tokio::test]
+async fn the_check_of_a_new_address_waits_for_a_member_that_is_starting() {
+    let mut cluster = Cluster::new(2);
+    cluster.limits.handshake_max = Duration::from_secs(3_600);
+    let moved = cluster.open_with_dialer(2, never_connecting()).unwrap().start();
+    let new_address: Address = "moved:7000".parse().unwrap();
+
+    let handle = moved.handle.clone();
+    let listens_at = new_address.clone();
+    let has_started = AtomicBool::new(false);
+    let dialer = Dialer::new(move |peer, address| {
+        if address != listens_at || !has_started.swap(true, Relaxed) {
+            return ready(Err(io::ErrorKind::ConnectionRefused.into()));
+        }
+        let (near, far) = duplex(1_024);
+        handle.accept(Connection::authenticated_as(1, far)).unwrap();
+        ready(Ok(Connection::authenticated_as(peer, near)))
+    });
+    let node = cluster.open_with_dialer(1, dialer).unwrap().start();
+
+    assert_eq!(soon("the check", node.handle.check_move(NodeId(2), &new_address)).await, Ok(Ok(())));
+    wait_until("a connection", || node.metrics.connections_made() > 0).await;
+    node.stop().await;
+    moved.stop().await;
 }
 
 #[derive(Default)]

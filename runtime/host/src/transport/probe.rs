@@ -4,11 +4,13 @@
 //! connection from this node rejects it, and keeps that connection. Any other process with the member's id accepts it.
 
 use std::{
+    io::ErrorKind,
     sync::{Arc, atomic::Ordering},
     time::Duration,
 };
 
 use quorate_machine::NodeId;
+use tokio::time::{Instant, sleep};
 
 use super::{
     Address, Gate,
@@ -16,6 +18,8 @@ use super::{
     resolver::Resolver,
 };
 use crate::directory_checks::DirectoryChecks;
+
+const RETRY_AFTER: Duration = Duration::from_millis(50);
 
 /// Why a member does not get a new address. For `quorate-service`, `quorate-shards` and `quorate-kv`; not part of the
 /// public API.
@@ -60,16 +64,14 @@ pub(crate) struct Prober {
 impl Prober {
     /// Returns whether this node lacks a connection to the member, and has found it at the address.
     pub(crate) async fn probe(&self, node: NodeId, address: Address) -> Result<bool, WrongAddress> {
-        let Self { gate, checks, timeout } = self;
-        let introduction = Introduction::new(&gate.identity, checks.introduced_directory(), 0, node);
-        let mut route = Resolver::new(address.clone());
+        let gate = &self.gate;
         let was_connected = gate.registry.is_connected(node);
         let own_probes = gate.own_probes.load(Ordering::Relaxed);
 
-        match gate.dial(node, &mut route, &introduction, *timeout).await {
+        match self.shake_hands(node, &address).await {
             Err(HandshakeError::Refused(Refusal::OldIncarnation)) => return Ok(false),
             // A node checks the cluster and its own id before the sender, and treats itself as a stranger.
-            Ok(_) | Err(HandshakeError::Refused(Refusal::Stranger)) => {}
+            Ok(()) | Err(HandshakeError::Refused(Refusal::Stranger)) => {}
             Err(error) => return Err(WrongAddress::Absent { node, address, cause: error.to_string() }),
         }
 
@@ -83,5 +85,22 @@ impl Prober {
             return Err(WrongAddress::Duplicate { node, address });
         }
         Ok(true)
+    }
+
+    /// Retries while connections are refused, because a member that has just been started may not listen yet.
+    async fn shake_hands(&self, node: NodeId, address: &Address) -> Result<(), HandshakeError> {
+        let Self { gate, checks, timeout } = self;
+        let introduction = Introduction::new(&gate.identity, checks.introduced_directory(), 0, node);
+        let mut route = Resolver::new(address.clone());
+        let started_at = Instant::now();
+
+        loop {
+            let outcome = gate.dial(node, &mut route, &introduction, *timeout).await.map(drop);
+            let is_refused = matches!(&outcome, Err(HandshakeError::Io(error)) if error.kind() == ErrorKind::ConnectionRefused);
+            if !is_refused || started_at.elapsed() >= *timeout {
+                return outcome;
+            }
+            sleep(RETRY_AFTER).await;
+        }
     }
 }
