@@ -65,6 +65,7 @@ fn after_a_joining_node_has_written(members: &[u64], encoding: Encoding) -> Vec<
         lab.replace_disk(NodeId(id), disk);
         lab.start(NodeId(id), (config, Texts::default())).unwrap();
     }
+    lab.submit(NodeId(1), Command::NewCluster);
     lab.run(SECOND);
 
     lab.start(NodeId(9), (config_of(9, members), Texts::default())).unwrap();
@@ -74,7 +75,7 @@ fn after_a_joining_node_has_written(members: &[u64], encoding: Encoding) -> Vec<
     kinds_on(lab.disk(NodeId(1)).unwrap())
 }
 
-/// A restored cluster has an id only if it began with one member, whatever its encoding.
+/// A restored cluster has an id, whatever its encoding.
 #[test]
 pub(crate) fn a_joining_node_waits_for_the_encoding_of_its_cluster() {
     assert_eq!(after_a_joining_node_has_written(&[1], Encoding::Positions), [EntryKind::Positions]);

@@ -2,7 +2,8 @@
 
 use std::{fs, path::Path};
 
-use quorate_service::{Backup, BackupError, Config, Node, StartError, block_on};
+use quorate_service::{Backup, BackupError, Config, Node, StartError, Waiting, block_on};
+use quorate_sim::harness::eventually;
 
 use crate::{
     common::{RESTORE_MARKER, cluster, start_all, stop_all},
@@ -67,17 +68,22 @@ fn a_file_with_a_backup_is_read_whole_or_rejected() {
 
 /// The third node was not given the backup, and would begin with another state than the others.
 #[test]
-fn a_node_that_starts_without_the_backup_stays_outside_the_cluster() {
+fn a_node_that_starts_without_the_backup_delays_the_cluster() {
     let old = tempfile::tempdir().unwrap();
     let new = tempfile::tempdir().unwrap();
     let backup = backup_of_twelve(old.path());
     let configs = cluster(new.path(), 3);
     let empty = start_all(&configs[2..]);
-    let mut nodes = restore_all(&configs[..1], &backup);
-    nodes.extend(restore_all(&configs[1..2], &backup));
-    assert_eq!(block_on(nodes[0].write(1)), Ok(13));
-    assert_eq!(block_on(nodes[1].read(|counter| counter.0)), Ok(13));
+    let restored = restore_all(&configs[..2], &backup);
+
+    for node in restored.iter().chain(&empty) {
+        let waits_for = || block_on(node.status()).unwrap().waits_for;
+        eventually("the reason", || {
+            waits_for().filter(|reason| matches!(reason, Waiting::OtherBackup { .. }))
+        });
+    }
     assert_eq!(block_on(empty[0].read_stale(|counter| counter.0)), Ok(0));
+    stop_all(restored.iter().chain(&empty));
 }
 
 #[test]

@@ -282,32 +282,6 @@ fn a_database_that_has_outlived_its_directory_is_rejected_unchanged() {
 }
 
 #[test]
-fn a_leftover_with_a_replaced_disk_does_not_stop_a_second_restore() {
-    let original = Site::new();
-    let node = <Memory as Kind>::start(original.config(1, &[1]), &Tally::default()).unwrap();
-    write(&node, "0");
-    let backup = retry(|| <Memory as Kind>::backup(&node));
-    block_on(node.stop()).unwrap();
-
-    let site = Site::new();
-    let restore = |id| <Memory as Kind>::restore(&backup, site.config(id, &ALL), &Tally::default()).unwrap();
-    let mut nodes = ALL.map(restore);
-    lose_each_in_turn(&site, &mut nodes);
-    wipe(&site, 1, &nodes[0]);
-    wipe(&site, 2, &nodes[1]);
-
-    // A restart makes the leftover node connect immediately.
-    block_on(nodes[2].stop()).unwrap();
-    let second = [1, 2].map(restore);
-    let leftover = start::<Memory>(&site, 3, &ALL);
-    for node in &second {
-        write(node, "second");
-        assert_eq!(names(node), ["0", "second"]);
-    }
-    stop_all(second.iter().chain([&leftover]));
-}
-
-#[test]
 fn a_node_returns_after_all_other_nodes_of_its_list_were_replaced() {
     let site = Site::new();
     let start = |id, members: &[u64]| start::<Sessions<InMemory>>(&site, id, members);

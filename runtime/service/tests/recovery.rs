@@ -88,6 +88,7 @@ struct Leftover<K: Kind> {
     node: Node<K>,
     /// The writes that were sent to its cluster.
     sent: Writes,
+    has_same_name: bool,
 }
 
 /// Whether a client waits for the outcome of its write.
@@ -165,8 +166,10 @@ impl<K: Kind> Run<K> {
         let size = if self.one_in(4) { 1 } else { 3 };
         let mut ids: Vec<u64> = (1..=size).collect();
         if size > 1 {
-            // The leftover node keeps its address for now.
-            ids.retain(|id| !self.is_leftover(*id));
+            // The leftover node keeps its address while the others start.
+            ids.sort_by_key(|id| self.is_leftover(*id));
+        } else if self.leftover.as_ref().is_some_and(|leftover| leftover.has_same_name) {
+            self.stop_leftover(); // a sole node would create no cluster
         }
 
         self.members = (1..=size).map(|id| (id, self.new_member(cluster, id, size))).collect();
@@ -359,8 +362,7 @@ impl<K: Kind> Run<K> {
         let origin = self.backups[chosen].clone();
         self.backups[chosen].was_restored = true;
 
-        // With the same name and backup, only nodes that have met a leftover node can recognize it.
-        let keeps_name = is_rescue && !self.one_in(3);
+        let keeps_name = !self.one_in(3);
         if !keeps_name {
             self.name.push('n');
         }
@@ -370,7 +372,8 @@ impl<K: Kind> Run<K> {
         if has_leftover {
             let Member { config, database, .. } = &self.members[&ids[kept]];
             let node = K::start(config.clone(), database).unwrap();
-            self.leftover = Some(Leftover { id: ids[kept], node, sent: self.sent.clone() });
+            self.leftover =
+                Some(Leftover { id: ids[kept], node, sent: self.sent.clone(), has_same_name: keeps_name });
         }
 
         self.mark(has_leftover && keeps_name, "a leftover node ran under the same cluster name");

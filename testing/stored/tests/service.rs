@@ -203,6 +203,15 @@ async fn assert_restored_cluster_continues(stored: &Stored) {
     stop(&nodes).await;
 }
 
+/// Its WAL has no id, so only its data directory has its initial members.
+#[test]
+fn a_node_that_an_earlier_release_has_restored_rejects_another_list_of_members() {
+    let data = copy("1be35dc3/restored");
+    let config = config("restored", data.path(), 1, &addresses([1]));
+    let error = Node::start(config, Sessions::new(Lines::default())).unwrap_err().to_string();
+    assert!(error.contains("belongs to a cluster of the nodes 1, 2"), "{error}");
+}
+
 /// The stored cluster has no id in Raft. Node 3 has the same name and the same backup.
 #[tokio::test]
 async fn a_cluster_that_an_earlier_release_has_restored_rejects_a_restored_node() {
