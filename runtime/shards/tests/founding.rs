@@ -148,7 +148,6 @@ fn released_disk() -> Image {
     disk
 }
 
-/// Raft records its identity before any membership that names a WAL.
 #[test]
 pub(crate) fn a_cluster_with_the_id_zero_splits_and_moves_without_wal_ids() {
     let mut cluster = Cluster::unstarted(4, |settings| settings.layout = Layout::Ranges);
@@ -172,7 +171,8 @@ pub(crate) fn a_cluster_with_the_id_zero_splits_and_moves_without_wal_ids() {
     assert_eq!(cluster.status(1).nodes, [1, 3, 4]);
     assert!(!has_new_message.get());
     for id in 1..=4 {
-        assert!(!format!("{:?}", disk(&cluster, id)).contains("identity: Some"), "node {id}");
+        let disk = format!("{:?}", disk(&cluster, id));
+        assert_eq!(disk.matches("wal: w").count(), disk.matches("wal: w0").count(), "node {id} has a WAL id");
     }
 
     // A node with a WAL id can join, and be an initial member of a shard.
