@@ -61,7 +61,7 @@ use quorate_raft::{
 use quorate_sim::{Plan, explore::explore, hunt::Seeded, laws, run, shrink};
 use quorate_subjects::{
     endurance,
-    raft::{Cluster, members, plans, wals},
+    raft::{Cluster, members, plans, wals as lost_disks},
 };
 
 use self::{paper::*, tests::*};
@@ -89,7 +89,7 @@ const SIMULATIONS: &[hunt::Simulation] = &[
         |seed| members::Cluster.outage_plan(seed),
         |mutant| Seeded::in_plans(mutant, members::Cluster),
     ),
-    ("lost disks", 600, wals::plan, |mutant| Seeded::in_plans(mutant, wals::Cluster)),
+    ("lost disks", 600, lost_disks::plan, |mutant| Seeded::in_plans(mutant, lost_disks::Cluster)),
     ("endurance", 60, endurance::plan, |mutant| {
         Seeded::in_plans(mutant, endurance::Cluster::<RaftNode>::default())
     }),
