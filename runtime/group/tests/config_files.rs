@@ -122,7 +122,7 @@ fn a_size_may_have_a_unit() {
 async fn error_of_program(file: &str) -> String {
     match toml::from_str::<BTreeMap<String, Config>>(file) {
         Ok(settings) => {
-            let error = Member::start(settings["group"].clone()).await.err().expect("it must not start");
+            let error = Member::start(settings["group"].clone()).await.expect_err("it must not start");
             format!("{error} {error:?}")
         }
         Err(error) => format!("{error} {error:?}"),
