@@ -88,6 +88,8 @@ fn a_parent_that_waits_creates_no_group() {
 pub(crate) fn a_group_that_has_run_keeps_its_identity() {
     let parent = cluster(|builder| builder);
     let mut lab = upgraded_cluster(|builder| builder);
+    let released = Image { identity: None, ..lab.disk(C).unwrap().clone() };
+    lab.replace_disk(C, released);
     lab.start(C, within(&parent, C)).unwrap();
     assert!(writes(&mut lab, C, "x"));
 }

@@ -230,6 +230,23 @@ pub(crate) fn a_node_that_was_added_again_gets_no_removal_notice() {
 }
 
 #[test]
+pub(crate) fn a_late_proposal_of_a_member_that_was_added_again_is_not_appended_twice() {
+    let mut lab = cluster(|builder| builder);
+    lab.lose(|_, _, message| matches!(message.body, Body::Forward { .. }));
+    lab.submit(B, Command::Propose("x".into()));
+    lab.run(SECOND / 100);
+    let (_, _, late) = lab.lost().remove(0);
+    lab.lose(|_, _, _| false);
+    lab.run(SECOND);
+    assert_eq!(proposals(&lab, A), ["x"]);
+
+    remove_and_add(&mut lab, A, B);
+    lab.send(B, A, late);
+    lab.run(SECOND);
+    assert_eq!(proposals(&lab, A), ["x"]);
+}
+
+#[test]
 fn an_upgraded_cluster_keeps_the_id_zero() {
     let mut lab = upgraded_cluster(|builder| builder);
     lab.lose(|_, _, message| message.envelope != Envelope::ZERO || matches!(message.body, Body::Hello(_)));

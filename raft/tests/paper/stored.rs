@@ -153,7 +153,7 @@ pub(crate) fn a_node_that_has_only_requested_its_barrier_waits_like_an_empty_wal
 #[test]
 pub(crate) fn a_node_with_a_log_stays_a_member_despite_a_request_for_a_barrier() {
     let mut lab = cluster();
-    let image = Image { incarnation: REQUESTS_BARRIER | 7, ..lab.disk(id(3)).clone() };
+    let image = Image { identity: None, incarnation: REQUESTS_BARRIER | 7, ..lab.disk(id(3)).clone() };
     lab.restart_from(id(3), image);
 
     let identity = lab.raft(id(3)).identity();
