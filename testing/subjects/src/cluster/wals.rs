@@ -327,8 +327,12 @@ impl Subject for Cluster {
         let Some(leader) = leaders.max_by_key(|log| log.status().committed) else {
             return Err(format!("no leader: {:?}", identities(&up)));
         };
-        // Only an operator can empty a restored WAL.
-        for log in up.iter().filter(|log| log.identity().stage != Stage::Restored) {
+
+        // The addition of a restored WAL delays other changes until that WAL is emptied, which this operator cannot do.
+        if up.iter().any(|log| log.identity().stage == Stage::Restored) {
+            return Ok(());
+        }
+        for log in &up {
             let own = log.identity().own;
             if !is_settled_member(leader, own) || log.status().delivered != leader.status().last.index {
                 return Err(format!(
