@@ -13,6 +13,8 @@ from cluster import NODES, Cluster, free_ports
 
 
 class Replicated(Cluster):
+    writes_per_step = 100
+
     def __init__(self, directory: Path) -> None:
         super().__init__(directory)
         ports = free_ports(2 * len(NODES), socket.SOCK_STREAM)
@@ -108,8 +110,8 @@ class Replicated(Cluster):
             if self.is_leader(leader):
                 return leader
 
-    def wait_for_writes(self, nodes: frozenset[int], count: int = 100) -> None:
-        targets = {node: self.writes(node) + count for node in nodes}
+    def wait_for_writes(self, nodes: frozenset[int], count: int | None = None) -> None:
+        targets = {node: self.writes(node) + (count or self.writes_per_step) for node in nodes}
         for node in nodes:
             self.wait_for(f"writes on node {node}", lambda node: self.writes(node) >= targets[node], node)
 

@@ -8,6 +8,7 @@ import contextlib
 import functools
 import http.client
 import json
+from abc import abstractmethod
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -101,24 +102,19 @@ class Client:
 
 
 class Service(Replicated):
-    def __init__(self, directory: Path) -> None:
-        super().__init__(directory)
-        nodes = sorted(NODES) * CLIENTS_PER_NODE
-        self.clients = [Client(node, 1 + index * SEATS_PER_CLIENT) for index, node in enumerate(nodes)]
+    """A program with the arguments of `seats`, and its routes for operators."""
 
-    def upgrade(self, old: Path, new: Path) -> None:
-        self.upgrade_each_node(old, new)
-        self.end_load()
+    @abstractmethod
+    def program(self, version: Path) -> list[str]:
+        """The command, without the node's arguments."""
 
-        for node in NODES:
-            self.wait_for(f"the seats on node {node}", self.check_clients, node)
-        writes = sum(self.writes(node) for node in NODES)
-        print(f"all {writes} acknowledged writes were applied once, and no read was stale", flush=True)
+    @abstractmethod
+    def start_clients(self) -> None: ...
 
     def start(self, node: int, version: Path) -> None:
         own = [str(node), f"{self.directory}/{node}", f"127.0.0.1:{self.client_ports[node]}"]
         peers = [f"127.0.0.1:{port}" for port in self.peer_ports.values()]
-        self.spawn(node, [f"{version}/examples/seats", *own, *peers])
+        self.spawn(node, [*self.program(version), *own, *peers])
 
     def create(self, version: Path) -> None:
         self.wait_for("node 1 to listen", self.status, 1)
@@ -132,25 +128,11 @@ class Service(Replicated):
         return False
 
     def start_load(self) -> None:
-        for client in self.clients:
-            self.add_load(functools.partial(self.write_and_read, client))
+        self.start_clients()
         self.wait_for_writes(NODES)
 
         for node in NODES:
             self.call(node, "POST", "/compact")
-
-    def write_and_read(self, client: Client) -> None:
-        with self.connect(client.node) as connection:
-            client.resume(connection)
-            while not self.load_has_ended.is_set():
-                client.write(connection, client.next_write())
-                client.check_seats(connection)
-
-    def check_clients(self, node: int) -> bool:
-        with self.connect(node) as connection:
-            for client in self.clients:
-                client.resume(connection)
-        return True
 
     def connect(self, node: int) -> contextlib.closing[Connection]:
         return contextlib.closing(Connection(self.client_ports[node]))
@@ -165,9 +147,6 @@ class Service(Replicated):
             _, text = connection.send("GET", "/status")
         return json.loads(text)
 
-    def writes(self, node: int) -> int:
-        return sum(client.acknowledged for client in self.clients if client.node == node)
-
     def is_leader(self, node: int) -> bool:
         return bool(self.status(node)["leads"])
 
@@ -175,9 +154,13 @@ class Service(Replicated):
         return int(self.status(node)["last_index"])
 
     def snapshots_restored(self, node: int) -> int:
+        return self.metric(node, "quorate_snapshots_restored_total")
+
+    def metric(self, node: int, name: str) -> int:
         lines = self.call(node, "GET", "/metrics").splitlines()
-        (line,) = [line for line in lines if line.startswith("quorate_snapshots_restored_total")]
-        return int(line.split()[-1])
+        values = [line.split()[-1] for line in lines if line.startswith(name)]
+        assert len(values) == 1, f"node {node} has {len(values)} samples of {name}"
+        return int(values[0])
 
     def compact(self, nodes: frozenset[int], index: int) -> None:
         for node in nodes:
@@ -192,3 +175,42 @@ class Service(Replicated):
 
         self.call(node, "POST", "/compact")
         return int(self.status(node)["first_index"]) > index
+
+
+class Seats(Service):
+    def __init__(self, directory: Path) -> None:
+        super().__init__(directory)
+        nodes = sorted(NODES) * CLIENTS_PER_NODE
+        self.clients = [Client(node, 1 + index * SEATS_PER_CLIENT) for index, node in enumerate(nodes)]
+
+    def upgrade(self, old: Path, new: Path) -> None:
+        self.upgrade_each_node(old, new)
+        self.end_load()
+
+        for node in NODES:
+            self.wait_for(f"the seats on node {node}", self.check_clients, node)
+        writes = sum(self.writes(node) for node in NODES)
+        print(f"all {writes} acknowledged writes were applied once, and no read was stale", flush=True)
+
+    def program(self, version: Path) -> list[str]:
+        return [f"{version}/examples/seats"]
+
+    def start_clients(self) -> None:
+        for client in self.clients:
+            self.add_load(functools.partial(self.write_and_read, client))
+
+    def write_and_read(self, client: Client) -> None:
+        with self.connect(client.node) as connection:
+            client.resume(connection)
+            while not self.load_has_ended.is_set():
+                client.write(connection, client.next_write())
+                client.check_seats(connection)
+
+    def check_clients(self, node: int) -> bool:
+        with self.connect(node) as connection:
+            for client in self.clients:
+                client.resume(connection)
+        return True
+
+    def writes(self, node: int) -> int:
+        return sum(client.acknowledged for client in self.clients if client.node == node)

@@ -7,10 +7,11 @@ from pathlib import Path
 
 from cluster import Cluster
 from group import Group
-from service import Service
+from service import Seats
 from store import Store
+from values import Positions, Values
 
-CLUSTERS: dict[str, type[Cluster]] = {"store": Store, "service": Service, "group": Group}
+CLUSTERS: dict[str, type[Cluster]] = {"store": Store, "service": Seats, "values": Values, "positions": Positions, "group": Group}
 
 
 def run(name: str, old: Path, new: Path) -> None:
