@@ -255,6 +255,11 @@ impl<S: Replicated, Q: Query<S::State>> Protocol<S, Q> {
             return;
         }
 
+        if self.precedes_initial_state(deliverable(&self.raft)) {
+            out.emit(outcome_event(tag, Ok(())));
+            return;
+        }
+
         // Raft removes all entries up to the marker of a persistent state machine.
         let limit = if self.kind.is_database() { self.replicated() } else { Index(u64::MAX) };
         self.admin.compactions.push((tag, deliverable(&self.raft).min(limit)));

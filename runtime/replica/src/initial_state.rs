@@ -1,15 +1,15 @@
 //! Until its first snapshot, a cluster's state is its log applied to the initial state. A program with another initial state
-//! would give the same commands other effects. So the first command carries that state, and each node that applies the
-//! command compares it with its own.
+//! would give the same commands other effects. So the first command carries that state, and each node restores it before it
+//! applies the command. A state that is too large for that is replaced by its checksum, which rejects any other.
 
-use alloc::{format, vec::Vec};
+use alloc::vec::Vec;
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Encoding, SnapshotReader, StateMachine, Unreadable, encoding::named, named_envelope::with_initial_state,
-    offline::write_state_as, read_state,
+    Broken, Encoding, SnapshotReader, StateMachine, Unreadable, encoding::named,
+    named_envelope::with_initial_state, offline::write_state_as, read_state, snapshot::PART_BYTES,
 };
 
 /// It is stored, so add new variants at the end.
@@ -47,65 +47,54 @@ impl InitialState {
     }
 }
 
-/// Compares a state to which no command was applied with the one that the first command carries.
-pub(crate) fn compare<S: StateMachine>(
+/// Replaces a state to which no command was applied by the one that the first command carries.
+pub(crate) fn restore<S: StateMachine>(
     state: &mut S,
     stored: &[u8],
     part_bytes_max: usize,
-) -> Result<(), Unreadable> {
-    let own = write_state_as(Encoding::Names, state, part_bytes_max)?;
-    let original = match postcard::from_bytes(stored).map_err(Unreadable::from_postcard)? {
-        Stored::Checksum(sum) if sum == checksum(&own)? => return Ok(()),
-        Stored::Checksum(_) => return Err(Unreadable::because("its checksum differs")),
-        Stored::Snapshot(original) if original == own => return Ok(()),
-        Stored::Snapshot(original) => original,
-    };
-
-    // This gives new fields their defaults. The node continues with this state, because raw bytes cannot be compared.
-    read_state(state, &original)?;
-    let original = write_state_as(Encoding::Names, state, part_bytes_max)?;
-
-    let own = Content::of(&own).values;
-    let original = Content::of(&original).values;
-    if own.len() != original.len() {
-        return Err(Unreadable::because("its snapshot has another number of values"));
-    }
-    for (own, original) in own.iter().zip(&original) {
-        if let Some(what) = named::lost(original, own)?.or(named::lost(own, original)?) {
-            return Err(Unreadable::because(format!("{what} differs")));
+) -> Result<(), Broken> {
+    let stored =
+        postcard::from_bytes(stored).map_err(|why| Broken::Snapshot(Unreadable::from_postcard(why)))?;
+    match stored {
+        Stored::Snapshot(original) => {
+            // An equal state stays, with the fields that its snapshot omits.
+            let own = write_state_as(Encoding::Names, state, part_bytes_max);
+            if own.is_ok_and(|own| own == original) {
+                return Ok(());
+            }
+            read_state(state, &original).map_err(Broken::Snapshot)
+        }
+        Stored::Checksum(original) => {
+            if checksum_of_state(state).map_err(Broken::InitialState)? == original {
+                return Ok(());
+            }
+            Err(Broken::InitialState(Unreadable::because(
+                "it was too large for the log, and its checksum differs",
+            )))
         }
     }
-    Ok(())
+}
+
+/// The checksum that a log has in place of a large initial state. It does not depend on [`StateMachine::ENCODING`].
+///
+/// # Errors
+/// If names cannot store the state.
+pub fn checksum_of_state<S: StateMachine>(state: &mut S) -> Result<u64, Unreadable> {
+    checksum(&write_state_as(Encoding::Names, state, PART_BYTES)?)
 }
 
 /// A checksum that does not depend on the order of hash tables, nor on fields that are `None`.
 fn checksum(parts: &[Bytes]) -> Result<u64, Unreadable> {
-    let Content { values, rest } = Content::of(parts);
-    let mut sum = rest.iter().flatten().map(|byte| u64::from(*byte)).sum::<u64>();
-    for value in values {
-        sum = sum.rotate_left(1).wrapping_add(named::checksum(&value)?);
+    let mut from = SnapshotReader::new(parts);
+    let mut values = Vec::new();
+    loop {
+        let mut next = from.clone();
+        let Ok((Encoding::Names, slices)) = next.take_value() else { break };
+        values.push(named::checksum(&slices.concat())?);
+        from = next;
     }
-    Ok(sum)
-}
 
-/// A snapshot with names, as far as it can be read without its state machine.
-struct Content {
-    values: Vec<Vec<u8>>,
-    /// All from the first raw bytes on.
-    rest: Vec<Bytes>,
-}
-
-impl Content {
-    fn of(parts: &[Bytes]) -> Self {
-        let mut from = SnapshotReader::new(parts);
-        let mut values = Vec::new();
-        loop {
-            let mut next = from.clone();
-            let Ok((Encoding::Names, slices)) = next.take_value() else {
-                return Self { values, rest: from.unread_parts() };
-            };
-            values.push(slices.concat());
-            from = next;
-        }
-    }
+    // Only the state machine can read what follows the first raw bytes.
+    let raw = from.unread_parts().iter().flatten().map(|byte| u64::from(*byte)).sum::<u64>();
+    Ok(values.into_iter().fold(raw, |sum, value| sum.rotate_left(1).wrapping_add(value)))
 }

@@ -2,6 +2,7 @@
 #![allow(clippy::disallowed_types, reason = "users store hash tables")]
 
 use std::{
+    assert_matches,
     collections::{BTreeMap, HashSet},
     time::Duration,
 };
@@ -50,12 +51,12 @@ impl<T: Serialize + DeserializeOwned> StateMachine for Hall<T> {
     }
 }
 
-#[derive(Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 struct Plan {
     seats: u32,
 }
 
-#[derive(Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 struct LaterPlan {
     seats: u64,
     balcony: Option<u32>,
@@ -63,47 +64,53 @@ struct LaterPlan {
     blocked: Vec<u32>,
 }
 
-/// The bookings after a restart with another initial state.
-fn restarted<Old, New>(config: &Config, old: Old, new: New) -> Result<u64, String>
+/// The plan after a restart with another initial state.
+fn restarted<Old, New>(config: &Config, old: Old, new: New) -> Result<New, Broken>
 where
     Old: Serialize + DeserializeOwned,
-    New: Serialize + DeserializeOwned,
+    New: Clone + Serialize + DeserializeOwned,
 {
     let mut node = Lab::start(config.clone(), hall(old));
     node.write("ann".into());
 
     let mut node = node.restart(config.clone(), hall(new));
     match node.replay() {
-        Ok(hall) => Ok(hall.bookings),
-        Err(Broken::InitialState(why)) => {
-            assert!(node.replica().state_with(Seen::default()).is_none());
-            Err(why.to_string())
+        Ok(hall) => {
+            assert_eq!(hall.bookings, 1);
+            Ok(hall.plan.clone())
         }
-        Err(why) => panic!("{why}"),
+        Err(why) => {
+            assert!(node.replica().state_with(Seen::default()).is_none());
+            Err(why)
+        }
     }
 }
 
-#[test]
-pub(crate) fn a_node_with_another_initial_state_stops_and_names_the_field() {
-    let differs = |field| Err(format!("the field {field:?} differs"));
-    let later = |balcony| LaterPlan { seats: 100, balcony, blocked: Vec::new() };
-
-    assert_eq!(restarted(&config(), Plan { seats: 100 }, Plan { seats: 50 }), differs("seats"));
-    assert_eq!(restarted(&config(), Plan { seats: 100 }, later(Some(20))), differs("balcony"));
-    assert_eq!(restarted(&config(), later(Some(20)), later(None)), differs("balcony"));
-
-    let prices =
-        |names: &[&str]| names.iter().map(|name| ((*name).to_owned(), 1)).collect::<BTreeMap<_, u8>>();
-    assert_eq!(restarted(&config(), prices(&["stalls"]), prices(&["stalls", "box"])), differs("box"));
+const fn later(seats: u64, balcony: Option<u32>) -> LaterPlan {
+    LaterPlan { seats, balcony, blocked: Vec::new() }
 }
 
 #[test]
-pub(crate) fn the_same_initial_state_may_have_new_fields_and_another_order() {
-    let later = LaterPlan { seats: 100, balcony: None, blocked: Vec::new() };
-    assert_eq!(restarted(&config(), Plan { seats: 100 }, later), Ok(1));
+pub(crate) fn a_node_restarts_from_the_initial_state_in_its_log() {
+    assert_eq!(restarted(&config(), Plan { seats: 100 }, Plan { seats: 50 }), Ok(Plan { seats: 100 }));
+    assert_eq!(restarted(&config(), Plan { seats: 100 }, later(50, Some(20))), Ok(later(100, None)));
+}
 
-    let seats = || (0..100).collect::<HashSet<u32>>();
-    assert_eq!(restarted(&config(), seats(), seats()), Ok(1));
+#[test]
+pub(crate) fn a_node_stops_at_an_initial_state_with_a_field_that_it_would_drop() {
+    let result = restarted(&config(), later(100, Some(20)), Plan { seats: 100 });
+    assert_matches!(result, Err(Broken::Snapshot(_)));
+}
+
+#[test]
+pub(crate) fn an_equal_initial_state_keeps_what_its_snapshot_omits() {
+    #[derive(Clone, Serialize, Deserialize)]
+    struct Local {
+        #[serde(skip)]
+        port: u16,
+    }
+
+    assert_eq!(restarted(&config(), Local { port: 1 }, Local { port: 2 }).unwrap().port, 2);
 }
 
 #[test]
@@ -112,8 +119,8 @@ pub(crate) fn an_initial_state_that_exceeds_an_entry_is_compared_by_its_checksum
     small.raft.proposal_bytes_max = 100;
     let seats = |count| (0..count).collect::<HashSet<u32>>();
 
-    assert_eq!(restarted(&small, seats(1_000), seats(1_000)), Ok(1));
-    assert_eq!(restarted(&small, seats(1_000), seats(999)), Err("its checksum differs".into()));
+    assert_eq!(restarted(&small, seats(1_000), seats(1_000)), Ok(seats(1_000)));
+    assert_matches!(restarted(&small, seats(1_000), seats(999)), Err(Broken::InitialState(_)));
     assert!(restarted(&small, vec![None::<u8>; 1_000], vec![None::<u8>; 999]).is_err());
 }
 
@@ -155,12 +162,13 @@ fn the_first_command_may_be_as_long_as_any_other() {
 }
 
 #[test]
-pub(crate) fn a_stopped_nodes_log_is_not_replayed_on_another_initial_state() {
+pub(crate) fn a_stopped_nodes_log_is_replayed_on_its_own_initial_state() {
     let mut node = Lab::start(config(), hall(100));
     node.write("ann".into());
 
-    assert!(matches!(replay(&mut hall(50), node.disk()), Err(Broken::InitialState(_))));
-    assert_eq!(replay(&mut hall(100), node.disk()), Ok(()));
+    let mut rescued = hall(50);
+    assert_eq!(replay(&mut rescued, node.disk()), Ok(()));
+    assert_eq!((rescued.plan, rescued.bookings), (100, 1));
 }
 
 fn config_of(id: NodeId) -> Config {
@@ -173,14 +181,58 @@ fn cluster<S: StateMachine>(state: impl Fn(NodeId) -> S) -> quorate_machine::Lab
     lab
 }
 
-#[test]
-fn a_member_with_another_initial_state_stops_and_the_others_continue() {
-    let mut lab = cluster(|id| hall(if id == NodeId(3) { 50 } else { 100 }));
-    lab.submit(NodeId(1), Command::Write("ann".into()));
-    lab.run(SECOND * 2);
+/// Each member has its id as its initial state.
+fn assert_members_agree(
+    config_of: fn(NodeId) -> Config,
+    before: impl Fn(&mut quorate_machine::Lab<Node<Hall<u64>>>),
+) {
+    let mut lab = started_lab(0, &MEMBERS, |id| (config_of(id), hall(id.0)));
+    lab.run(SECOND);
+    before(&mut lab);
+    lab.submit(NodeId(2), Command::Write("ann".into()));
+    lab.run(SECOND);
 
-    assert_eq!(MEMBERS.map(|id| lab.node(id).unwrap().is_broken()), [false, false, true]);
-    assert_eq!(MEMBERS.map(|id| lab.node(id).unwrap().state().bookings), [1, 1, 0]);
+    for id in MEMBERS {
+        assert_eq!(lab.node(id).unwrap().state().plan, 2);
+        lab.crash(id);
+        lab.start(id, (config_of(id), hall(id.0))).unwrap();
+    }
+    lab.run(SECOND * 3);
+    let states = MEMBERS.map(|id| lab.node(id).unwrap().state());
+    assert_eq!(states.map(|hall| (hall.plan, hall.bookings)), [(2, 1); 3]);
+}
+
+#[test]
+fn all_members_continue_from_the_initial_state_of_the_first_writer() {
+    assert_members_agree(config_of, |_| {});
+}
+
+#[test]
+pub(crate) fn a_requested_compaction_does_not_hide_the_initial_state() {
+    assert_members_agree(config_of, |lab| {
+        let tag = lab.submit(NodeId(3), Command::Compact);
+        lab.run(SECOND);
+        assert!(lab.take_events().contains(&(NodeId(3), Event::Done { tag })));
+    });
+}
+
+#[test]
+pub(crate) fn an_automatic_compaction_does_not_hide_the_initial_state() {
+    assert_members_agree(|id| Config { snapshot_log_bytes_min: 1, ..config_of(id) }, |_| {});
+}
+
+#[test]
+pub(crate) fn a_log_that_is_full_of_elections_still_takes_a_first_command() {
+    let mut small = config();
+    small.raft.log_bytes_max = 1_000;
+    small.snapshot_log_bytes_min = 500;
+
+    let mut node = Lab::start(small.clone(), hall(100));
+    for _ in 0..100 {
+        node.replay().unwrap();
+        node = node.restart(small.clone(), hall(100));
+    }
+    assert_eq!(node.write("ann".into()), 1);
 }
 
 #[test]
@@ -253,7 +305,7 @@ impl StateMachine for Slow {
 }
 
 #[test]
-pub(crate) fn the_comparison_does_not_spoil_a_snapshot_that_is_being_written() {
+pub(crate) fn the_initial_state_does_not_spoil_a_snapshot_that_is_being_written() {
     let mut lab = cluster(|_| Slow::default());
     lab.submit(NodeId(1), Command::Write(()));
     lab.run(Duration::from_millis((PIECES / 2).into()));

@@ -198,48 +198,27 @@ fn initial_order(count: u32) -> List<Order> {
 }
 
 #[test]
-fn a_log_is_not_replayed_on_another_initial_state() {
+fn a_restart_and_a_rescue_continue_from_the_initial_state_in_the_log() {
     let alone = with_initial_order();
     let orders = [100, 7].map(|count| Order { count });
-
-    let why = why_broken(&alone.start(initial_order(50)));
-    assert!(matches!(why, Broken::InitialState(_)), "{why}");
-    assert_mentions(&why, r#"the field "count" differs"#);
-    assert_mentions(&Backup::rescue(&alone.config(), initial_order(50)).unwrap_err(), &why.to_string());
-
-    let node = alone.start(initial_order(100));
-    block_on(node.compact()).unwrap();
-    assert_eq!(last_read(&node), orders);
-
-    // The snapshot replaces any initial state.
     assert_eq!(last_read(&alone.start(initial_order(50))), orders);
+
+    let mut rescued = initial_order(0);
+    Backup::rescue(&alone.config(), initial_order(50)).unwrap().read(&mut rescued).unwrap();
+    assert_eq!(rescued.0, orders);
 }
 
 #[test]
-fn an_initial_state_may_gain_an_optional_field_that_is_not_set() {
-    let alone = with_initial_order();
-    let start = |locker| alone.start(List::<_>(vec![OrderV2 { locker, count: 100 }]));
-
-    assert_mentions(&why_broken(&start(Some(1))), r#"the field "locker" differs"#);
-    assert_eq!(last_read(&start(None)), [100, 7].map(OrderV2::of));
-}
-
-#[test]
-fn a_joining_node_with_another_initial_state_stops() {
+fn a_joining_node_continues_from_the_initial_state_of_its_cluster() {
     let site = Site::new();
     let member = start_node(site.config(1, &[1]), initial_order(100)).unwrap();
     block_on(member.write(Order { count: 7 })).unwrap();
 
     let joining = Node::start(site.config(2, &[1]), initial_order(50)).unwrap();
     eventually("a learner", || block_on(member.add_learner(2, site.address(2))).ok());
-    assert_mentions(&block_on(joining.ended()), r#"the field "count" differs"#);
-    assert_eq!(block_on(joining.read_stale(|_| ())), Err(Error::Stopped));
-    assert!(matches!(why_broken(&joining), Broken::InitialState(_)));
-
-    let corrected = Node::start(site.config(2, &[1]), initial_order(100)).unwrap();
-    let orders = eventually("a read", || block_on(corrected.read(|list| list.0.clone())).ok());
+    let orders = eventually("a read", || block_on(joining.read(|list| list.0.clone())).ok());
     assert_eq!(orders, [100, 7].map(|count| Order { count }));
-    stop_all([&corrected, &member]);
+    stop_all([&joining, &member]);
 }
 
 /// Each command adds a default value, so its state can hold what no command can.

@@ -43,19 +43,23 @@ fn a_service_continues_with_and_without_a_snapshot() {
 }
 
 #[test]
-fn a_stored_log_rejects_another_initial_state() {
-    for (stored, words) in [
-        ("a3471d22/service-log", r#"the field "item" differs"#),
-        ("a3471d22/service-checksum", "its checksum differs"),
-        ("0dc5e1b4/service-log", r#"the field "item" differs"#),
-        ("0dc5e1b4/service-checksum", "its checksum differs"),
-    ] {
-        let data = copy(stored);
+fn a_stored_log_replaces_another_initial_state() {
+    for commit in COMMITS {
+        let data = copy(&format!("{commit}/service-log"));
         let node = Node::start(config(data.path()), initial_state("another")).unwrap();
-        assert!(block_on(node.read(|_| ())).is_err(), "{stored}");
+        continue_service(&node, &["initial", "first", "last"]);
+    }
+}
+
+#[test]
+fn a_stored_checksum_rejects_another_initial_state() {
+    for commit in COMMITS {
+        let data = copy(&format!("{commit}/service-checksum"));
+        let node = Node::start(config(data.path()), initial_state("another")).unwrap();
+        assert!(block_on(node.read(|_| ())).is_err(), "{commit}");
 
         let why = block_on(node.stop()).unwrap_err().to_string();
-        assert!(why.contains(words), "{why}");
+        assert!(why.contains("its checksum differs"), "{why}");
     }
 }
 

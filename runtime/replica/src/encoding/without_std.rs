@@ -1,7 +1,7 @@
 //! `rmp-serde` needs `std`. Without it, a node rejects every value with names.
 
 pub(crate) mod named {
-    use alloc::{string::String, vec::Vec};
+    use alloc::vec::Vec;
 
     use crate::{Unreadable, encoding::Unstorable};
 
@@ -18,10 +18,6 @@ pub(crate) mod named {
     }
 
     pub(crate) use decode as decode_own;
-
-    pub(crate) fn lost(stored: &[u8], _: &[u8]) -> Result<Option<String>, Unreadable> {
-        decode(stored)
-    }
 
     pub(crate) fn checksum(value: &[u8]) -> Result<u64, Unreadable> {
         decode(value)

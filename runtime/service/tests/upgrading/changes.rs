@@ -1,7 +1,6 @@
 //! The table of changes in `docs/upgrading.md`, with a test for each row.
 //!
-//! Commands, replies and rows are decoded as the values of a snapshot are. `stored_values.rs` has them on running nodes, and
-//! the row about the initial state.
+//! Commands, replies and rows are decoded as the values of a snapshot are. `stored_values.rs` has them on running nodes.
 
 use std::{
     collections::{BTreeMap, BTreeSet},

@@ -43,7 +43,7 @@ impl<const HAS_NAMES: bool> StateMachine for Counter<HAS_NAMES> {
         to.write(&self.0);
     }
 
-    /// Only the initial state is restored, which each node compares with its own.
+    /// Only the initial state may be restored.
     fn restore(&mut self, from: &mut SnapshotReader<'_>) -> Result<(), Unreadable> {
         from.read_into(&mut self.0)?;
         if self.0 > 0 {
