@@ -3,6 +3,7 @@
 //! Start with [`ReplicatedState::evaluate`], which has the rules that make calls linearizable. A *call* is a
 //! client's request, and a [`Share`] is the subset of its changes that are in one shard.
 
+mod initial_state;
 mod locks;
 mod sessions;
 mod split;
@@ -39,7 +40,7 @@ pub(crate) enum Entry {
     Move(u32, Vec<Member>),
     /// Starts a split: sets aside the keys from this one on for a new shard.
     Cut(GroupId, Bytes),
-    /// A chunk of a new shard's keys.
+    /// A chunk of a new shard's keys, or the [checksum](Self::checksum) of a state that is too large for [`Self::Begin`].
     Load(Piece),
     /// The new shard has loaded the keys that were set aside for it, so they can be dropped.
     Release(GroupId),
@@ -148,6 +149,7 @@ impl ReplicatedState {
                 }
             }
             Entry::Cut(new, at) => self.range.begin_cut(new, at),
+            Entry::Load(_) if let Some(checksum) = entry.checksum() => self.check_initial_state(checksum)?,
             Entry::Load(piece) => self.load(&piece, results)?,
             Entry::Release(new) => dropped = self.range.release(new),
             Entry::Forget(oldest) => {

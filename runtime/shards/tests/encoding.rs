@@ -332,18 +332,24 @@ const FORGETS_A_VALUE: u8 = 5;
 const NEVER_RESTORES: u8 = 6;
 const STARTS_WITH_SOME_NONE: u8 = 7;
 const STARTS_WITH_SOME_NONE_BY_POSITION: u8 = 8;
+const LARGE: u8 = 9;
+const LARGE_AT_100: u8 = 10;
+const LARGE_BY_POSITION: u8 = 11;
 
 /// One sum for all keys.
 #[derive(Clone, Serialize, Deserialize)]
 struct Counter<const KIND: u8> {
     sum: i64,
     nested: Nested,
+    table: String,
 }
 
 impl<const KIND: u8> Default for Counter<KIND> {
     fn default() -> Self {
+        let is_large = matches!(KIND, LARGE | LARGE_AT_100 | LARGE_BY_POSITION);
         Self {
-            sum: if KIND == STARTS_AT_100 { 100 } else { 0 },
+            table: "x".repeat(if is_large { 1 << 20 } else { 0 }),
+            sum: if matches!(KIND, STARTS_AT_100 | LARGE_AT_100) { 100 } else { 0 },
             nested: matches!(KIND, STARTS_WITH_SOME_NONE | STARTS_WITH_SOME_NONE_BY_POSITION).then_some(None),
         }
     }
@@ -354,7 +360,9 @@ impl<const KIND: u8> StateMachine for Counter<KIND> {
     type Reply = i64;
 
     const ENCODING: Encoding = match KIND {
-        HAS_SOME_NONE_BY_POSITION | STARTS_WITH_SOME_NONE_BY_POSITION => Encoding::Positions,
+        HAS_SOME_NONE_BY_POSITION | STARTS_WITH_SOME_NONE_BY_POSITION | LARGE_BY_POSITION => {
+            Encoding::Positions
+        }
         _ => Encoding::Names,
     };
 
@@ -399,6 +407,46 @@ pub(crate) fn a_log_is_replayed_on_the_state_with_which_it_began() {
 
     restart::<Counter<STARTS_AT_100>>(&mut cluster, [1]);
     assert_eq!(cluster.read(1, 1), Ok(5));
+}
+
+/// A cluster whose log has the checksum of a large state and a write, and no snapshot.
+fn with_checksum() -> Cluster {
+    let mut cluster = Cluster::unstarted(1, |settings| {
+        settings.layout = Layout::Ranges;
+        settings.snapshot_log_bytes_min = 16 << 20;
+    });
+    cluster.start_as::<Counter<LARGE>>(1);
+    cluster.create();
+    assert_eq!(cluster.write(1, 1, 5), Ok(5));
+    cluster
+}
+
+#[test]
+pub(crate) fn a_log_is_not_replayed_on_another_large_state() {
+    let mut cluster = with_checksum();
+    let disk = cluster.lab.disk(NodeId(1)).unwrap().clone();
+    assert!(Rescue::from_images::<Counter<LARGE_AT_100>>("counter", [(NodeId(1), disk)]).is_err());
+
+    restart::<Counter<LARGE_AT_100>>(&mut cluster, [1]);
+    let broken = take_broken(&mut cluster);
+    assert!(matches!(&broken[..], [why] if why.contains("the original `Default`")), "{broken:?}");
+
+    restart::<Counter<LARGE>>(&mut cluster, [1]);
+    assert_eq!(cluster.read(1, 1), Ok(5));
+}
+
+#[test]
+fn the_checksum_of_a_large_state_does_not_depend_on_its_encoding() {
+    let mut cluster = with_checksum();
+    restart::<Counter<LARGE_BY_POSITION>>(&mut cluster, [1]);
+    assert_eq!(take_broken(&mut cluster), [""; 0]);
+}
+
+#[test]
+pub(crate) fn a_snapshot_replaces_the_checksum_even_in_an_unused_shard() {
+    let mut cluster = cluster_of::<Counter<LARGE>>(1);
+    restart::<Counter<LARGE_AT_100>>(&mut cluster, [1]);
+    assert_eq!(cluster.write(1, 1, 5), Ok(5));
 }
 
 /// The next snapshot stops the node, and a corrected program still finds all writes.

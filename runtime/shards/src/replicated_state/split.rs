@@ -81,10 +81,10 @@ pub(crate) struct Fetch {
 pub(crate) struct Piece {
     /// The hash of all chunks together. Two replicas may encode the same state as different bytes, so the
     /// chunks of two leaders must not be mixed.
-    hash: u64,
-    offset: usize,
-    bytes: Bytes,
-    is_last: bool,
+    pub(super) hash: u64,
+    pub(super) offset: usize,
+    pub(super) bytes: Bytes,
+    pub(super) is_last: bool,
 }
 
 impl Range {
