@@ -31,5 +31,7 @@ mod shards;
 #[path = "../c3b4687a/state_machines.rs"]
 mod state_machines;
 mod store;
+#[path = "../cbc89a48/tariff.rs"]
+mod tariff;
 mod transfers;
 mod trips;

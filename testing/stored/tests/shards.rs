@@ -8,6 +8,7 @@ use quorate_shards::{Backup, Config, Encoding, Layout, Shards, StateMachine as _
 use crate::{
     running::{addresses, copy, path_of, soon},
     state_machines::{Accounts, Balances},
+    tariff::Tariff,
 };
 
 const RELEASES: [&str; 4] = ["1be35dc3", "117ec2b6", "2c572f8c", "0dc5e1b4"];
@@ -111,6 +112,22 @@ async fn keys_are_hashed_to_the_shards_that_have_them() {
     for release in RELEASES {
         assert_accounts_are_kept(release, "hashes", [1, 2], Layout::Hash(4), &[("a", -30), ("z", 30)]).await;
     }
+}
+
+/// `cbc89a48/write_shards.rs` wrote it.
+#[tokio::test]
+async fn a_stored_checksum_accepts_only_its_initial_state() {
+    let config = |data: &Path| Config::new("checksum", 1, data.join("1"), [(1, "127.0.0.1:0")]).unwrap();
+
+    let data = copy("cbc89a48/checksum");
+    let other = Shards::<Tariff<0>>::start(config(data.path())).unwrap();
+    assert!(soon(other.read(1, ())).await.is_err());
+    let why = soon(other.stop()).await.unwrap_err().to_string();
+    assert!(why.contains("its checksum differs"), "{why}");
+
+    let original = Shards::<Tariff<100>>::start(config(data.path())).unwrap();
+    assert_eq!(soon(original.write(1, 1)).await, Ok(106));
+    soon(original.stop()).await.unwrap();
 }
 
 #[tokio::test]
