@@ -1,7 +1,6 @@
 //! Detects a value whose bytes decode as another value.
 //!
-//! postcard stores no names. If `skip_serializing_if` omits a field, the next bytes are read in its place. And
-//! serde counts a variant with `skip` when it writes, but not when it reads. Both change the value's [`Shape`].
+//! An omitted field or a skipped variant makes postcard misread a value, which changes the value's [`Shape`].
 //! So can a conversion that the program intends, such as `serde(from)`; but further round trips then end at
 //! a stable value that omits the same fields, whereas a misread variant moves on until it cannot be decoded.
 

@@ -5,13 +5,10 @@
 //! shape leaves out all else that may differ between a value and its intact copy: the order of collections,
 //! and the content of numbers, strings and bytes. So an optimized build does next to nothing for plain data.
 
-use core::fmt::Display;
+use quorate_machine::positions::{Observer, Part, Token, walk};
+use serde::Serialize;
 
-use serde::{Serialize, Serializer, ser};
-
-use crate::{applier::without_panic, spill::EncodeError};
-
-type Result<T> = core::result::Result<T, EncodeError>;
+use crate::applier::without_panic;
 
 /// How many bits a name sets in [`Shape::omitted_names`].
 const BITS_PER_NAME: usize = 4;
@@ -52,19 +49,15 @@ impl Shape {
     /// `None` if the value cannot be serialized, which is allowed for one that was decoded.
     #[inline]
     pub(crate) fn of<T: Serialize + ?Sized>(value: &T) -> Option<Self> {
-        let mut shape = Self::default();
-        let Ok(serialized) = without_panic(|| shape.add(value)) else { return None };
-        if serialized.is_ok() { Some(shape) } else { None }
-    }
-
-    #[inline]
-    pub(crate) fn add<T: Serialize + ?Sized>(&mut self, value: &T) -> Result<()> {
-        let omitted_before = self.omitted;
-        value.serialize(&mut *self)?;
-        if self.omitted > omitted_before {
-            self.bytes += postcard::serialized_size(value)?;
-        }
-        Ok(())
+        let measure = || {
+            let mut shape = Self::default();
+            walk(value, &mut shape).ok()?;
+            if shape.omitted > 0 {
+                shape.bytes = postcard::serialized_size(value).ok()?;
+            }
+            Some(shape)
+        };
+        without_panic(measure).ok()?
     }
 
     /// Whether the value has neither variants nor omitted fields.
@@ -83,7 +76,7 @@ impl Shape {
         self.fields.omitted & other.fields.written != 0
     }
 
-    fn add_omitted(&mut self, name: Name) {
+    fn add_omitted(&mut self, name: &str) {
         self.omitted += 1;
         self.fields.omitted |= name_bit(name);
 
@@ -92,16 +85,23 @@ impl Shape {
             self.omitted_names |= 1 << (byte % 64);
         }
     }
+}
 
-    #[inline]
-    fn add_variant(&mut self, index: u32) {
-        self.variants = self.variants.wrapping_add(hash(index.into()));
-    }
-
-    /// serde does not report an omitted field without a name, but passes a smaller length.
-    #[inline]
-    fn add_tuple(&mut self, length: usize) {
-        self.tuples = self.tuples.wrapping_add(hash(length as u64));
+impl Observer for Shape {
+    #[inline(always)]
+    #[expect(
+        clippy::inline_always,
+        reason = "each caller has a constant kind of token, so only one arm remains"
+    )]
+    #[expect(clippy::wildcard_enum_match_arm, reason = "plain data has no shape")]
+    fn on(&mut self, token: Token<'_>) {
+        match token {
+            Token::Variant { index, .. } => self.variants = self.variants.wrapping_add(hash(index.into())),
+            Token::Members(length) => self.tuples = self.tuples.wrapping_add(hash(length as u64)),
+            Token::Enter(Part::Field(name)) => self.fields.written |= name_bit(name),
+            Token::Omitted(name) => self.add_omitted(name),
+            _ => {}
+        }
     }
 }
 
@@ -115,191 +115,7 @@ const fn hash(number: u64) -> u64 {
 
 /// Every written field passes here, so this has no loop, and the compiler computes it.
 #[inline]
-const fn name_bit(name: Name) -> u64 {
+const fn name_bit(name: &str) -> u64 {
     let &[first, .., last] = name.as_bytes() else { return 1 };
     1 << ((name.len() * 7 + first as usize * 3 + last as usize) % 64)
-}
-
-type Name = &'static str;
-
-/// Implements the methods for values that have no shape.
-macro_rules! scalars {
-    ($($method:ident($($type:ty)?)),*) => {$(
-        #[inline]
-        fn $method(self, $(_: $type)?) -> Result<()> {
-            Ok(())
-        }
-    )*};
-}
-
-impl Serializer for &mut Shape {
-    type Ok = ();
-    type Error = EncodeError;
-    type SerializeSeq = Self;
-    type SerializeTuple = Self;
-    type SerializeTupleStruct = Self;
-    type SerializeTupleVariant = Self;
-    type SerializeMap = Self;
-    type SerializeStruct = Self;
-    type SerializeStructVariant = Self;
-
-    scalars! {
-        serialize_u8(u8), serialize_u16(u16), serialize_u32(u32), serialize_u64(u64), serialize_u128(u128),
-        serialize_i8(i8), serialize_i16(i16), serialize_i32(i32), serialize_i64(i64), serialize_i128(i128),
-        serialize_f32(f32), serialize_f64(f64), serialize_bool(bool), serialize_char(char),
-        serialize_str(&str), serialize_bytes(&[u8]),
-        serialize_none(), serialize_unit(), serialize_unit_struct(Name)
-    }
-
-    #[inline]
-    fn collect_str<T: Display + ?Sized>(self, _: &T) -> Result<()> {
-        Ok(())
-    }
-
-    #[inline]
-    fn serialize_some<T: Serialize + ?Sized>(self, value: &T) -> Result<()> {
-        value.serialize(self)
-    }
-
-    #[inline]
-    fn serialize_newtype_struct<T: Serialize + ?Sized>(self, _: Name, value: &T) -> Result<()> {
-        value.serialize(self)
-    }
-
-    #[inline]
-    fn serialize_unit_variant(self, _: Name, index: u32, _: Name) -> Result<()> {
-        self.add_variant(index);
-        Ok(())
-    }
-
-    #[inline]
-    fn serialize_newtype_variant<T: Serialize + ?Sized>(
-        self,
-        _: Name,
-        index: u32,
-        _: Name,
-        value: &T,
-    ) -> Result<()> {
-        self.add_variant(index);
-        value.serialize(self)
-    }
-
-    #[inline]
-    fn serialize_tuple_variant(self, _: Name, index: u32, _: Name, length: usize) -> Result<Self> {
-        self.add_variant(index);
-        self.add_tuple(length);
-        Ok(self)
-    }
-
-    #[inline]
-    fn serialize_struct_variant(self, _: Name, index: u32, _: Name, _: usize) -> Result<Self> {
-        self.add_variant(index);
-        Ok(self)
-    }
-
-    #[inline]
-    fn serialize_tuple_struct(self, _: Name, length: usize) -> Result<Self> {
-        self.add_tuple(length);
-        Ok(self)
-    }
-
-    #[inline]
-    fn serialize_struct(self, _: Name, _: usize) -> Result<Self> {
-        Ok(self)
-    }
-
-    #[inline]
-    fn serialize_tuple(self, _: usize) -> Result<Self> {
-        Ok(self)
-    }
-
-    #[inline]
-    fn serialize_seq(self, _: Option<usize>) -> Result<Self> {
-        Ok(self)
-    }
-
-    #[inline]
-    fn serialize_map(self, _: Option<usize>) -> Result<Self> {
-        Ok(self)
-    }
-
-    #[inline]
-    fn is_human_readable(&self) -> bool {
-        false
-    }
-}
-
-/// Implements the trait of a compound value whose elements have no names.
-macro_rules! unnamed_elements {
-    ($trait:ident, $method:ident) => {
-        impl ser::$trait for &mut Shape {
-            type Ok = ();
-            type Error = EncodeError;
-
-            #[inline]
-            fn $method<T: Serialize + ?Sized>(&mut self, value: &T) -> Result<()> {
-                value.serialize(&mut **self)
-            }
-
-            #[inline]
-            fn end(self) -> Result<()> {
-                Ok(())
-            }
-        }
-    };
-}
-
-unnamed_elements!(SerializeSeq, serialize_element);
-unnamed_elements!(SerializeTuple, serialize_element);
-unnamed_elements!(SerializeTupleStruct, serialize_field);
-unnamed_elements!(SerializeTupleVariant, serialize_field);
-
-/// Implements the trait of a compound value with named fields, and counts the omitted ones.
-macro_rules! named_fields {
-    ($trait:ident) => {
-        impl ser::$trait for &mut Shape {
-            type Ok = ();
-            type Error = EncodeError;
-
-            #[inline]
-            fn serialize_field<T: Serialize + ?Sized>(&mut self, name: Name, value: &T) -> Result<()> {
-                self.fields.written |= name_bit(name);
-                value.serialize(&mut **self)
-            }
-
-            #[inline]
-            fn skip_field(&mut self, name: Name) -> Result<()> {
-                self.add_omitted(name);
-                Ok(())
-            }
-
-            #[inline]
-            fn end(self) -> Result<()> {
-                Ok(())
-            }
-        }
-    };
-}
-
-named_fields!(SerializeStruct);
-named_fields!(SerializeStructVariant);
-
-impl ser::SerializeMap for &mut Shape {
-    type Ok = ();
-    type Error = EncodeError;
-
-    #[inline]
-    fn serialize_key<T: Serialize + ?Sized>(&mut self, value: &T) -> Result<()> {
-        value.serialize(&mut **self)
-    }
-
-    #[inline]
-    fn serialize_value<T: Serialize + ?Sized>(&mut self, value: &T) -> Result<()> {
-        value.serialize(&mut **self)
-    }
-
-    #[inline]
-    fn end(self) -> Result<()> {
-        Ok(())
-    }
 }

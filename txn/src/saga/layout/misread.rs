@@ -37,7 +37,7 @@ impl Trace {
 
 /// Whether `value` has become `decoded` because its type reads something else than it writes.
 pub(in crate::saga) fn is_misread<T: Serialize + DeserializeOwned>(value: &T, decoded: &T) -> bool {
-    let Ok(written) = Written::of(value) else { return true };
+    let Some(written) = Written::of(value) else { return true };
     let mut read = Layout { trace: Some(Trace::default()), ..Layout::new(&written.bytes, false) };
     read.read::<T>();
     let trace = read.trace.take().unwrap_or_default();
