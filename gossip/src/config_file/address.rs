@@ -1,4 +1,4 @@
-//! An address is text in human-readable formats, or a list of bytes if it is not UTF-8.
+//! An address is text in human-readable formats, or a list of bytes if it is empty or not UTF-8.
 
 use alloc::vec::Vec;
 use core::fmt;
@@ -17,8 +17,8 @@ impl Serialize for Address {
             return self.0.serialize(serializer);
         }
         match core::str::from_utf8(&self.0) {
-            Ok(text) => serializer.serialize_str(text),
-            Err(_) => serializer.collect_seq(&self.0),
+            Ok(text) if !text.is_empty() => serializer.serialize_str(text),
+            Ok(_) | Err(_) => serializer.collect_seq(&self.0),
         }
     }
 }
@@ -30,11 +30,7 @@ impl<'de> Deserialize<'de> for Address {
         }
 
         // `Bytes` would ask the format for bytes, which YAML does not have.
-        let address = deserializer.deserialize_any(AddressVisitor)?;
-        if address.is_empty() {
-            return Err(D::Error::custom("`address` is empty"));
-        }
-        Ok(Self(address))
+        deserializer.deserialize_any(AddressVisitor).map(Self)
     }
 }
 
@@ -48,6 +44,9 @@ impl<'de> Visitor<'de> for AddressVisitor {
     }
 
     fn visit_str<E: Error>(self, text: &str) -> Result<Bytes, E> {
+        if text.is_empty() {
+            return Err(E::custom("`address` is empty"));
+        }
         self.visit_bytes(text.as_bytes())
     }
 

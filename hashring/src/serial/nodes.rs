@@ -4,7 +4,7 @@ use alloc::{sync::Arc, vec::Vec};
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error};
 
-use super::settings::list;
+use super::settings::{is_empty_value, list};
 use crate::{
     node::{Node, Weight},
     nodes::{NodeIx, Nodes},
@@ -43,6 +43,22 @@ struct NodeRef<'a> {
     path: &'a [Arc<str>],
 }
 
+impl<'a> NodeRef<'a> {
+    fn of(node: &'a Node) -> Self {
+        Self { name: node.name(), weight: node.weight(), path: node.path() }
+    }
+}
+
+/// A node with a string that would count as an empty value in a configuration file.
+#[derive(Serialize)]
+#[serde(rename = "Node")]
+struct Verbatim<'a> {
+    name: &'a str,
+    weight: Weight,
+    path: &'a [Arc<str>],
+    verbatim: bool,
+}
+
 /// A node for reading, with all its fields.
 #[derive(Deserialize)]
 #[serde(rename = "Node", deny_unknown_fields)]
@@ -61,13 +77,18 @@ impl Complete {
 
 impl Serialize for Node {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        NodeRef { name: self.name(), weight: self.weight(), path: self.path() }.serialize(serializer)
+        let node @ NodeRef { name, weight, path } = NodeRef::of(self);
+        let looks_empty = is_empty_value(name) || path.iter().any(|domain| is_empty_value(domain));
+        if looks_empty && serializer.is_human_readable() {
+            return Verbatim { name, weight, path, verbatim: true }.serialize(serializer);
+        }
+        node.serialize(serializer)
     }
 }
 
 impl Serialize for Nodes {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        serializer.collect_seq(self.slots())
+        serializer.collect_seq(self.slots().iter().map(|slot| slot.as_ref().map(NodeRef::of)))
     }
 }
 

@@ -22,19 +22,28 @@ struct NodeFields {
     weight: Weight,
     #[serde(default, deserialize_with = "list")]
     path: Vec<Arc<str>>,
+    #[serde(default, deserialize_with = "only_in_text")]
+    verbatim: bool,
+}
+
+/// A binary format has no bytes for this field.
+fn only_in_text<'de, D: Deserializer<'de>>(deserializer: D) -> Result<bool, D::Error> {
+    if deserializer.is_human_readable() { bool::deserialize(deserializer) } else { Ok(false) }
 }
 
 /// `weight` and `path` may be missing. Rejects unknown fields, and in human-readable formats an empty or null name or
-/// failure domain. The nodes of a serialized table need all fields.
+/// failure domain, unless the node has `verbatim: true`, as it does if it was serialized. The nodes of a serialized table need
+/// all fields.
 impl<'de> Deserialize<'de> for Node {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let is_text = deserializer.is_human_readable();
-        let NodeFields { name, weight, path } = NodeFields::deserialize(deserializer)?;
+        let NodeFields { name, weight, path, verbatim } = NodeFields::deserialize(deserializer)?;
+        let is_checked = is_text && !verbatim;
 
-        if is_text && is_empty_value(&name) {
+        if is_checked && is_empty_value(&name) {
             return Err(D::Error::custom("the `name` of a node is empty or null"));
         }
-        if is_text && path.iter().any(|domain| is_empty_value(domain)) {
+        if is_checked && path.iter().any(|domain| is_empty_value(domain)) {
             return Err(D::Error::custom(format_args!(
                 "the `path` of the node {name:?} has an empty or null entry"
             )));
@@ -45,7 +54,7 @@ impl<'de> Deserialize<'de> for Node {
 
 /// If it is asked for a string, YAML returns the text of a null. Asking for any value instead would turn a name such as
 /// `1.10` into a number.
-fn is_empty_value(text: &str) -> bool {
+pub(super) fn is_empty_value(text: &str) -> bool {
     matches!(text, "" | "~" | "null")
 }
 

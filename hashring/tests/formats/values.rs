@@ -55,6 +55,20 @@ fn tables_round_trip() {
 }
 
 #[test]
+fn a_node_that_looks_empty_round_trips_and_keeps_its_form_in_a_table() {
+    for text in ["", "~", "null"] {
+        for node in [Node::new(text), Node::new("a").within([text])] {
+            let plain = serde_json::json!([{ "name": node.name(), "weight": 1, "path": node.path() }]);
+            assert_eq!(serde_json::json!(Nodes::of([node.clone()]).unwrap()), plain);
+
+            let bytes = postcard::to_vec(&(node.name(), 1_u32, node.path())).unwrap();
+            assert_eq!(postcard::to_vec(&node).unwrap(), bytes);
+            round_trips(node);
+        }
+    }
+}
+
+#[test]
 fn plans_round_trip() {
     round_trips(Fraction::new(1, 4));
     round_trips(Fraction::new(u128::MAX - 1, u128::MAX));
