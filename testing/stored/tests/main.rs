@@ -1,5 +1,5 @@
 //! Opens data that released versions wrote (README.md describes how). It also checks the standard traits
-//! of all primitives.
+//! of all primitives, and that a state machine can store their types.
 #![allow(clippy::panic, clippy::unwrap_used, reason = "a test fails by panicking")]
 
 mod conventions;
@@ -13,6 +13,7 @@ mod names;
 mod on_leader;
 #[path = "../a3471d22/orders.rs"]
 mod orders;
+mod own_types;
 mod paxos_wal_ids;
 mod persistent;
 mod primitives;
