@@ -91,6 +91,23 @@ fn an_optional_field_may_be_added_and_rolled_back_until_it_is_used() {
 }
 
 #[test]
+fn a_variant_without_fields_may_gain_an_optional_one_and_be_rolled_back_until_it_is_used() {
+    versions! {
+        enum WithChange { Card, Cash { change: Option<u32> } }
+        enum WithCents { Cash { cents: u32 } }
+    }
+
+    assert_eq!(deploy(Way::Cash), Ok(WithChange::Cash { change: None }));
+    assert_eq!(deploy(WithChange::Cash { change: None }), Ok(Way::Cash));
+    assert!(deploy::<Way>(WithChange::Cash { change: Some(0) }).is_err());
+    assert!(deploy::<WithCents>(Way::Cash).is_err());
+
+    let beside_a_hidden_alias = deploy((Way::Cash, Tagged::Paid(BILL)));
+    let expected = (WithChange::Cash { change: None }, Tagged::Paid(Aliased { net: 100, vat: 19 }));
+    assert_eq!(beside_a_hidden_alias, Ok(expected));
+}
+
+#[test]
 fn the_error_names_a_field_of_the_input() {
     let dropped = deploy_both::<Bill, ()>(&with_coupon(Some("X")), ()).expect_err("it would drop the coupon");
     assert!(dropped.ends_with("its input: the type would drop the field `coupon`"), "{dropped}");
@@ -153,7 +170,7 @@ pub(crate) fn a_random_default_hides_no_dropped_field() {
         struct WithId { #[serde(alias = "note")] memo: String, #[serde(default = "fresh")] id: u32 }
     }
 
-    assert!(deploy::<WithId>(json!({ "note": "X" })).is_ok());
+    assert!(deploy::<WithId>(json!({ "note": "X" })).unwrap_err().contains("differs in each reading"));
     assert_dropped::<WithId>(json!({ "note": "X", "tax": 19 }), "tax");
 }
 

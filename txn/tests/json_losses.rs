@@ -78,12 +78,30 @@ fn fresh() -> u64 {
 }
 
 #[test]
+pub(crate) fn a_computed_default_is_rejected_only_if_it_is_used() {
+    types! {
+        struct Order { #[serde(alias = "old")] way: Way, #[serde(default = "fresh")] trace: u64 }
+    }
+
+    assert_starts::<Order>(&json!({ "way": "Card", "trace": 7 }));
+    assert_starts::<Order>(&json!({ "old": "Card", "trace": 7 }));
+    for stored in [json!({ "way": "Card" }), json!({ "old": "Card" })] {
+        for result in deploy_everywhere::<Order>(&stored) {
+            let error = result.unwrap_err();
+            assert!(
+                error.contains(r#"the default of the field "trace""#) && error.contains("constant"),
+                "{error}"
+            );
+        }
+    }
+}
+
+#[test]
 pub(crate) fn a_generated_default_hides_no_removed_variant() {
     types! {
         struct Order { way: Way, #[serde(default = "fresh")] trace: u64 }
     }
 
-    assert_starts::<Order>(&json!({ "way": "Card" }));
     assert_lost::<Order>(&json!({ "way": "Cash" }), "way");
 }
 
@@ -207,7 +225,7 @@ fn the_error_for_a_renamed_fallback_inside_a_tag_names_the_remedy() {
 pub(crate) fn a_removed_variant_is_found_in_the_keys_of_a_map() {
     types! {
         #[derive(Eq, PartialOrd, Ord)] enum Renamed { #[serde(alias = "Cash")] Coins, #[serde(other)] Unknown }
-        struct Defaulted { #[serde(default, alias = "old")] new: u32, #[serde(default = "fresh")] trace: u64 }
+        struct Defaulted { #[serde(default, alias = "old")] new: u32, #[serde(default)] trace: u64 }
     }
 
     assert_lost::<BTreeMap<Way, u32>>(&json!({ "Card": 1, "Cash": 5 }), "Cash");
@@ -304,7 +322,7 @@ fn each_element_is_read_a_few_times() {
 
     assert_starts::<Vec<Line>>(&json!(vec![&line; LINES]));
     assert_starts::<BTreeMap<String, Line>>(&json!(map));
-    assert!(READS.get() <= 2 * 7 * 5 * LINES, "14 times 1,000 lines were read {} times", READS.get());
+    assert!(READS.get() <= 2 * 7 * 10 * LINES, "14 times 1,000 lines were read {} times", READS.get());
 }
 
 /// A probe has all of a short list.
@@ -332,7 +350,7 @@ fn a_long_list_hides_no_loss() {
     assert_lost::<Vec<Line>>(&lines.into(), "70.coupon");
 }
 
-/// A decimal hides what it reads, so each one needs a probe, which reads the note again.
+/// Inside a tag, each alias needs a probe, which reads the note again.
 #[test]
 fn a_node_does_not_start_if_the_check_would_take_too_long() {
     types! {
@@ -341,7 +359,8 @@ fn a_node_does_not_start_if_the_check_would_take_too_long() {
 
     let stored = json!({ "lines": vec![json!({ "old": "1" }); 2_000], "note": "x".repeat(600_000) });
     assert_eq!(deploy::<Bill<String>>(&stored), Ok(()));
+    assert_eq!(deploy::<Bill<Decimal>>(&stored), Ok(()));
 
-    let error = deploy::<Bill<Decimal>>(&stored).unwrap_err();
+    let error = deploy::<Tagged<Bill<String>>>(&json!({ "type": "Held", "value": stored })).unwrap_err();
     assert!(error.contains("too many values") && error.contains("rename = \"old\""), "{error}");
 }

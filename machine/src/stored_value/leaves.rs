@@ -1,81 +1,97 @@
-//! The content of a value in a self-describing format, without its order.
+//! The content of a value in a self-describing format, without its order, as a [`Reader`] reports it.
 //!
-//! serde ignores unknown fields, and inside `tag`, `untagged` and `flatten` it does not even report them. Only what a type
-//! writes again shows what it has kept. Its bytes may differ all the same: a new field has a default, or a hash table has
-//! another order.
+//! The methods that are not generic have `#[inline]`, because the caller's crate calls them for each element.
 
-use alloc::vec::Vec;
-use core::fmt;
+use core::cell::Cell;
 
-use serde::de::{DeserializeSeed, Deserializer, MapAccess, SeqAccess, Visitor};
+use super::{Reader, without_sign_of_zero};
 
-use super::without_sign_of_zero;
+/// The mark of 16 bytes that are a `u128`.
+pub const MARK_U128: u16 = 1;
+/// The mark of 16 bytes that are an `i128`.
+pub const MARK_I128: u16 = 2;
 
-/// A hash of a scalar, or of a list with its length, or of a map, and of the keys that lead to it. Positions in lists are left
-/// out, because each hash set has its own order.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Leaf(u64);
+/// Gets the events of a [`Pass`].
+pub type Observer<'a> = &'a dyn Fn(Event<'_>);
 
-/// The leaves of a value. A null is none, so an `Option` that is `None` equals a missing field.
-#[derive(Clone, Debug)]
-pub struct Leaves(Vec<Leaf>);
-
-impl Leaves {
-    /// Reads one value.
-    ///
-    /// # Errors
-    /// If it is malformed.
-    pub fn of<'de, D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
-        let mut leaves = Vec::new();
-        Walk::root(&mut |leaf, _| leaves.push(leaf)).deserialize(from)?;
-        Ok(Self(leaves))
-    }
-
-    /// A hash of all leaves. It is stored, so it is the same on all platforms and in all releases.
-    pub fn sum(&self) -> u64 {
-        self.0.iter().fold(0, |sum, leaf| sum.wrapping_add(leaf.0))
-    }
-
-    /// The [`sum`](Self::sum) of one value, without allocating.
-    ///
-    /// # Errors
-    /// If it is malformed.
-    pub fn sum_of<'de, D: Deserializer<'de>>(from: D) -> Result<u64, D::Error> {
-        let mut sum = 0_u64;
-        Walk::root(&mut |leaf, _| sum = sum.wrapping_add(leaf.0)).deserialize(from)?;
-        Ok(sum)
-    }
-
-    /// A leaf that `other` has less often.
-    pub fn missing_in(mut self, mut other: Self) -> Option<Leaf> {
-        if self.sum() == other.sum() {
-            return None;
-        }
-
-        self.0.sort_unstable();
-        other.0.sort_unstable();
-        let mut kept = other.0.into_iter();
-        self.0.into_iter().find(|leaf| kept.find(|other| other >= leaf) != Some(*leaf))
-    }
+/// What a [`Reader`] has found.
+#[derive(Clone, Copy, Debug)]
+pub enum Event<'a> {
+    /// A part of the value.
+    Leaf(Leaf),
+    /// A hash of a scalar alone, even if it is in a key.
+    Scalar(u64),
+    /// A key that is a string, with the hash that is the `name` of its leaves.
+    Name(u64, &'a str),
+    /// How the type has read the node at this [position](child_position).
+    Read(u64, Reading),
 }
 
-impl Leaf {
-    /// The innermost field or variant that has this leaf in the given value, if there is one.
-    pub fn field_in<'de>(self, from: impl Deserializer<'de>) -> Option<&'de str> {
-        let mut name = None;
-        let mut remember = |leaf, field| {
-            if leaf == self {
-                name = field;
-            }
-        };
-        Walk::root(&mut remember).deserialize(from).ok()?;
-        name
+/// A scalar, a list with its length, a map or a variant. A null is none, so an `Option` that is `None` equals a missing field.
+#[derive(Clone, Copy, Debug)]
+pub struct Leaf {
+    /// A hash of it and of the keys that lead to it. Positions in lists are left out, because each hash set has its own order.
+    /// Sums of these are stored, so it is the same on all platforms and in all releases if the type is `IgnoredAny`.
+    pub(super) hash: u64,
+    /// The innermost field or variant, whichever of its names is stored.
+    pub(super) field: u64,
+    /// A hash of the stored name.
+    pub(super) name: u64,
+}
+
+/// How a type has read a node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Reading {
+    /// Nothing shows what has become of it. serde takes the content of `tag`, `untagged` and `flatten` in one piece.
+    Hidden,
+    /// The type has asked for a string, a number, a struct or the like, and has accepted it.
+    Typed,
+    /// It is a variant that its enum knows, by its name or by an alias.
+    Variant,
+    /// An enum has accepted it, but does not know it.
+    UnknownVariant,
+    /// The type has skipped it.
+    Ignored,
+}
+
+/// Identifies the node with this index within its parent. The position of the whole value is 0.
+#[inline]
+pub const fn child_position(parent: u64, index: u64) -> u64 {
+    mix(parent, index)
+}
+
+/// One reading of a value.
+#[expect(missing_debug_implementations, reason = "it has a closure")]
+pub struct Pass<'a> {
+    observe: Observer<'a>,
+    marks: &'a [u16],
+    marks_used: Cell<usize>,
+}
+
+impl<'a> Pass<'a> {
+    /// `marks` is empty, or says what the format cannot, in the order of the bytes: for each null, the number of `Some` around
+    /// it, and for each 16 bytes, [`MARK_U128`], [`MARK_I128`] or 0.
+    pub const fn new(marks: &'a [u16], observe: Observer<'a>) -> Self {
+        Self { observe, marks, marks_used: Cell::new(0) }
+    }
+
+    /// Wraps the format's deserializer.
+    pub const fn reader<D>(&self, from: D) -> Reader<'_, D> {
+        Reader {
+            inner: from,
+            place: Place { pass: self, key: None, path: 0, field: 0, name: 0, position: 0 },
+        }
+    }
+
+    /// Whether the type has taken each mark. Otherwise some may have gone to the wrong nodes.
+    pub const fn has_used_its_marks(&self) -> bool {
+        self.marks.is_empty() || self.marks_used.get() == self.marks.len()
     }
 }
 
 /// What a leaf is. The numbers are part of stored sums.
 #[derive(Clone, Copy)]
-enum Kind {
+pub(super) enum Kind {
     Bool = 1,
     Unsigned = 2,
     Negative = 3,
@@ -85,6 +101,7 @@ enum Kind {
     List = 7,
     Map = 8,
     Key = 9,
+    Some = 10,
 }
 
 /// One step of the hash: the finalizer of `SplitMix64`.
@@ -101,99 +118,124 @@ fn hash_bytes(bytes: &[u8]) -> u64 {
     bytes.chunks(8).map(word).fold(bytes.len() as u64, mix)
 }
 
-/// Calls `found` with each leaf of a value, and with the name of its field.
-struct Walk<'a, 'de> {
-    /// A hash of the keys that lead to the value.
-    path: u64,
-    field: Option<&'de str>,
-    found: &'a mut dyn FnMut(Leaf, Option<&'de str>),
+/// The key of an entry or the name of a variant, while it is read.
+#[derive(Default)]
+pub(super) struct Key {
+    /// The names and aliases that the struct or enum has declared.
+    pub(super) names: &'static [&'static str],
+    /// The sum of its leaves.
+    pub(super) sum: Cell<u64>,
+    pub(super) is_string: Cell<bool>,
+    pub(super) is_declared: Cell<bool>,
+    pub(super) is_identifier: Cell<bool>,
 }
 
-impl<'a, 'de> Walk<'a, 'de> {
-    fn root(found: &'a mut dyn FnMut(Leaf, Option<&'de str>)) -> Self {
-        Self { path: 0, field: None, found }
+/// Where a node is in its value.
+#[derive(Clone, Copy)]
+pub(super) struct Place<'a> {
+    pass: &'a Pass<'a>,
+    /// The key that this node is a part of.
+    pub(super) key: Option<&'a Key>,
+    /// A hash of the keys that lead to the node.
+    path: u64,
+    field: u64,
+    name: u64,
+    position: u64,
+}
+
+impl<'a> Place<'a> {
+    #[inline]
+    pub(super) const fn element(self, index: u64) -> Self {
+        Self {
+            path: mix(self.path, Kind::List as u64),
+            position: child_position(self.position, index),
+            ..self
+        }
     }
 
     #[inline]
-    fn report(&mut self, kind: Kind, content: u64) -> u64 {
-        let leaf = mix(self.path.wrapping_add(kind as u64), content);
-        (self.found)(Leaf(leaf), self.field);
-        leaf
+    pub(super) const fn of_key(self, key: &'a Key) -> Self {
+        Self { key: Some(key), path: 0, ..self }
     }
-}
 
-impl<'de> DeserializeSeed<'de> for Walk<'_, 'de> {
-    /// The value, if it is a string that the input has as it is.
-    type Value = Option<&'de str>;
-
-    fn deserialize<D: Deserializer<'de>>(self, from: D) -> Result<Self::Value, D::Error> {
-        from.deserialize_any(self)
+    /// The place of the value whose key has been read, and is identified by `id`.
+    #[inline]
+    pub(super) fn entry(self, index: u64, key: &Key, id: u64) -> Self {
+        let path = mix(mix(self.path.wrapping_add(Kind::Map as u64), 0), id);
+        let entry = Self { path, position: child_position(self.position, index), ..self };
+        if key.is_string.get() { Self { field: id, name: key.sum.get(), ..entry } } else { entry }
     }
-}
 
-/// Methods that report a kind, and an expression of their argument.
-macro_rules! scalars {
-    ($($method:ident($value:ident: $type:ty) = $kind:expr, $content:expr;)*) => {$(
-        fn $method<E>(mut self, $value: $type) -> Result<Self::Value, E> {
-            self.report($kind, $content);
-            Ok(None)
+    #[inline]
+    pub(super) fn report(self, kind: Kind, content: u64) {
+        let hash = mix(self.path.wrapping_add(kind as u64), content);
+        match self.key {
+            Some(key) => key.sum.update(|sum| sum.wrapping_add(hash)),
+            None => (self.pass.observe)(Event::Leaf(Leaf { hash, field: self.field, name: self.name })),
         }
-    )*};
-}
-
-impl<'de> Visitor<'de> for Walk<'_, 'de> {
-    type Value = Option<&'de str>;
-
-    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("any value")
     }
 
-    scalars! {
-        visit_bool(value: bool) = Kind::Bool, value.into();
-        visit_u64(value: u64) = Kind::Unsigned, value;
-        visit_i64(value: i64) = if value < 0 { Kind::Negative } else { Kind::Unsigned }, value.unsigned_abs();
-        visit_f64(value: f64) = Kind::Float, value.to_bits();
-        visit_str(value: &str) = Kind::String, hash_bytes(without_sign_of_zero(value).as_bytes());
-        visit_bytes(value: &[u8]) = Kind::Bytes, hash_bytes(value);
+    #[inline]
+    pub(super) fn report_scalar(self, kind: Kind, content: u64) {
+        (self.pass.observe)(Event::Scalar(mix(kind as u64, content)));
+        self.report(kind, content);
     }
 
-    fn visit_borrowed_str<E>(mut self, value: &'de str) -> Result<Self::Value, E> {
-        self.report(Kind::String, hash_bytes(without_sign_of_zero(value).as_bytes()));
-        Ok(Some(value))
+    pub(super) fn report_unsigned(self, value: impl Into<u64>) {
+        self.report_scalar(Kind::Unsigned, value.into());
     }
 
-    fn visit_unit<E>(self) -> Result<Self::Value, E> {
-        Ok(None)
+    pub(super) fn report_float(self, value: impl Into<f64>) {
+        self.report_scalar(Kind::Float, value.into().to_bits());
     }
 
-    fn visit_seq<A: SeqAccess<'de>>(mut self, mut elements: A) -> Result<Self::Value, A::Error> {
-        let path = mix(self.path, Kind::List as u64);
-        let mut length = 0;
-        while elements.next_element_seed(Walk { path, field: self.field, found: self.found })?.is_some() {
-            length += 1;
+    pub(super) fn report_signed(self, value: impl Into<i64>) {
+        let value = value.into();
+        let kind = if value < 0 { Kind::Negative } else { Kind::Unsigned };
+        self.report_scalar(kind, value.unsigned_abs());
+    }
+
+    pub(super) fn report_string(self, text: &str) {
+        self.report_scalar(Kind::String, hash_bytes(without_sign_of_zero(text).as_bytes()));
+
+        if let Some(key) = self.key
+            && self.path == 0
+        {
+            key.is_string.set(true);
+            key.is_declared.set(key.names.contains(&text));
+            (self.pass.observe)(Event::Name(key.sum.get(), text));
         }
-
-        // Only this counts the nulls.
-        self.report(Kind::List, length);
-        Ok(None)
     }
 
-    fn visit_map<A: MapAccess<'de>>(mut self, mut entries: A) -> Result<Self::Value, A::Error> {
-        let path = self.report(Kind::Map, 0);
-        loop {
-            let mut key = 0_u64;
-            let mut add = |leaf: Leaf, _| key = key.wrapping_add(leaf.0);
-            let Some(name) = entries.next_key_seed(Walk::root(&mut add))? else { return Ok(None) };
+    /// Returns their mark.
+    pub(super) fn report_bytes(self, bytes: &[u8]) -> u16 {
+        self.report_scalar(Kind::Bytes, hash_bytes(bytes));
+        if bytes.len() == size_of::<u128>() { self.next_mark() } else { 0 }
+    }
 
-            // Only a string can be the name of a field. Any other key counts even if its value is null.
-            if name.is_none() {
-                self.report(Kind::Key, key);
-            }
-            entries.next_value_seed(Walk {
-                path: mix(path, key),
-                field: name.or(self.field),
-                found: self.found,
-            })?;
+    /// Returns the number of `Some` around it, each of which is a leaf.
+    #[inline]
+    pub(super) fn report_null(self) -> u16 {
+        let somes = self.next_mark();
+        for level in 0..somes {
+            self.report_scalar(Kind::Some, level.into());
         }
+        somes
+    }
+
+    /// A type can catch an error and take a default, so only a success counts.
+    #[inline]
+    pub(super) fn report_reading<T, E>(self, reading: Reading, result: Result<T, E>) -> Result<T, E> {
+        if result.is_ok() && self.key.is_none() {
+            (self.pass.observe)(Event::Read(self.position, reading));
+        }
+        result
+    }
+
+    #[inline]
+    fn next_mark(self) -> u16 {
+        let index = self.pass.marks_used.get();
+        self.pass.marks_used.set(index + 1);
+        self.pass.marks.get(index).copied().unwrap_or(0)
     }
 }

@@ -46,7 +46,7 @@ fn without_sign<'de, D: Deserializer<'de>>(from: D) -> Result<String, D::Error> 
 }
 
 /// What a program with the type `New` restores from a snapshot of this value.
-fn restored<New: Default + Serialize + DeserializeOwned>(
+pub(crate) fn restored<New: Default + Serialize + DeserializeOwned>(
     old: impl Serialize + DeserializeOwned,
 ) -> Result<New, String> {
     let parts = write_state(&mut Register(old), 16).unwrap();
@@ -56,7 +56,7 @@ fn restored<New: Default + Serialize + DeserializeOwned>(
 }
 
 #[track_caller]
-fn assert_names<T>(result: Result<T, String>, what: &str) {
+pub(crate) fn assert_names<T>(result: Result<T, String>, what: &str) {
     let why = result.err().expect("the value was read");
     assert!(why.contains(what), "{why}");
 }
@@ -119,7 +119,7 @@ fn cause_of_rejection<T: Default + Serialize + DeserializeOwned>(command: T) -> 
 
 #[test]
 pub(crate) fn a_command_that_would_be_read_as_another_is_rejected() {
-    assert!(cause_of_rejection(Some(None::<u8>)).contains("another value"));
+    assert!(cause_of_rejection(Amount("-1".into())).contains("another value"));
 }
 
 #[test]
@@ -143,15 +143,14 @@ fn a_number_may_lose_its_sign_only_if_it_is_zero() {
 }
 
 /// Its state can hold what its commands cannot.
-#[expect(clippy::option_option, reason = "names cannot store it")]
-struct Cleared(Option<Option<u8>>);
+struct Cleared(Amount);
 
 impl StateMachine for Cleared {
     type Command = ();
     type Reply = ();
 
     fn apply(&mut self, (): ()) {
-        self.0 = Some(None);
+        self.0 = Amount("-1".into());
     }
 
     fn snapshot(&mut self, to: &mut SnapshotWriter) {
@@ -165,12 +164,12 @@ impl StateMachine for Cleared {
 
 #[test]
 fn a_state_that_would_change_in_a_snapshot_keeps_its_log() {
-    let mut node = Lab::start(config(), Cleared(None));
+    let mut node = Lab::start(config(), Cleared(Amount::default()));
     node.write(());
     let events = node.submit(Command::Compact);
     assert!(matches!(events[..], [.., Event::Broken(Broken::State(_))]), "{events:?}");
 
-    assert_eq!(node.restart(config(), Cleared(None)).replay().unwrap().0, Some(None));
+    assert_eq!(node.restart(config(), Cleared(Amount::default())).replay().unwrap().0, Amount("-1".into()));
 }
 
 #[test]

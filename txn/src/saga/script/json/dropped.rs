@@ -1,4 +1,4 @@
-//! Finds a stored value that a type would drop.
+//! Finds a stored value that a type would drop, where the rule for changed types has found that it is not written again.
 //!
 //! The stored text is compared with what the type writes after reading it. A value that is missing there may still have been
 //! read, for example through an alias. Usually the way in which the type has asked for it shows that. Inside `tag`, `untagged` and
@@ -7,9 +7,11 @@
 use alloc::{collections::BTreeSet, format, string::String, vec::Vec};
 use core::ptr;
 
+use quorate_machine::stored_value::{Reading, Scan};
+
 use super::{
     probe::{Probe, Rewrite},
-    tree::{Balance, Node, Reading},
+    tree::{Balance, Node},
 };
 
 /// An enum with `serde(other)` reads this like any variant that it lacks.
@@ -53,16 +55,16 @@ enum Problem {
 }
 
 impl<'a> Comparison<'a> {
-    /// `rewritten` is what `rewrite` has returned for `stored`, and `mark` reads with the same type.
+    /// `rewritten` is what `rewrite` has returned for `stored`, and `typed` reads with the same type.
     pub(super) fn new(
         stored: &'a str,
         rewritten: &str,
-        mark: fn(&Node<'_>),
+        typed: Scan,
         rewrite: Rewrite,
     ) -> serde_json::Result<Self> {
         let stored = Node::parse(stored)?;
         let rewritten = Node::parse(rewritten)?;
-        mark(&stored);
+        stored.mark(typed);
 
         #[expect(clippy::redundant_closure_for_method_calls, reason = "the method is tied to one lifetime")]
         let contents = Balance::new(&stored, &rewritten, |node| node.content());

@@ -3,10 +3,9 @@
 use alloc::{collections::BTreeMap, format, string::String};
 use core::{ops::Range, ptr, slice};
 
-use quorate_machine::stored_value::{Leaves, hash};
-use serde_json::Deserializer;
+use quorate_machine::stored_value::hash;
 
-use super::tree::Node;
+use super::{UNTYPED, tree::Node};
 
 /// Returns what a type writes after reading a text.
 pub(super) type Rewrite = fn(&str) -> serde_json::Result<String>;
@@ -106,11 +105,9 @@ impl Probe {
             return true;
         }
 
-        // This reading comes last, so that it shows a default from a clock that has advanced in the meantime.
-        let again = self.read_again();
-
         // An outline costs many readings, and usually no field varies.
-        let is_repeatable = again == self.original || have_same_leaves(&again, &self.original);
+        let again = self.read_again();
+        let is_repeatable = UNTYPED.is_same(again.as_bytes(), self.original.as_bytes());
         if is_repeatable && written.len() != self.original.len() {
             return false;
         }
@@ -121,7 +118,7 @@ impl Probe {
         outline(&self.original).iter().all(is_unaffected)
     }
 
-    /// Whether the fields with this name differ in each reading, as a generated default does.
+    /// Whether the fields with this name differ in each reading, as a joined `HashSet` does.
     pub(super) fn varies(&self, name: u64) -> bool {
         outline(&self.read_again()).get(&name) != outline(&self.original).get(&name)
     }
@@ -129,12 +126,6 @@ impl Probe {
     fn read_again(&self) -> String {
         (self.rewrite)(&self.text).unwrap_or_default()
     }
-}
-
-/// Whether two texts differ at most in the order of their collections.
-pub(super) fn have_same_leaves(first: &str, second: &str) -> bool {
-    let sum = |text| Leaves::sum_of(&mut Deserializer::from_str(text));
-    matches!((sum(first), sum(second)), (Ok(first), Ok(second)) if first == second)
 }
 
 /// A hash of the values of each name. It ignores the order of collections, and of the bytes of a string, because that can be a

@@ -9,7 +9,7 @@ use alloc::{
 };
 use core::{cell::Cell, fmt, ops::Range};
 
-use quorate_machine::stored_value::{hash, without_sign_of_zero};
+use quorate_machine::stored_value::{Event, Reading, Scan, child_position, hash, without_sign_of_zero};
 use serde::{
     Deserialize, Deserializer,
     de::{MapAccess, Visitor},
@@ -33,21 +33,6 @@ pub(super) struct Node<'a> {
     pub(super) reading: Cell<Reading>,
 }
 
-/// How a type has read a node.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Reading {
-    /// Nothing shows what has become of it. serde takes the content of `tag`, `untagged` and `flatten` in one piece.
-    Hidden,
-    /// The type has asked for a string, a number, a struct or the like, and has accepted it.
-    Typed,
-    /// It is a variant that its enum knows, by its name or by an alias.
-    Variant,
-    /// An enum has accepted it, but does not know it.
-    UnknownVariant,
-    /// The type has skipped it.
-    Ignored,
-}
-
 impl<'a> Node<'a> {
     pub(super) fn parse(text: &'a str) -> Result<Self> {
         Ok(Self::new(serde_json::from_str(text)?, None, 0, 0))
@@ -68,6 +53,26 @@ impl<'a> Node<'a> {
         }
 
         Self { raw, key, name, value: hash_value(text), children, reading: Cell::new(Reading::Hidden) }
+    }
+
+    /// Sets the [`Reading`] of each node. After an error, the remaining nodes count as hidden.
+    pub(super) fn mark(&self, typed: Scan) {
+        let readings = Cell::new(BTreeMap::new());
+        typed.0(self.text().as_bytes(), &|event| {
+            if let Event::Read(position, reading) = event {
+                let mut all = readings.take();
+                all.insert(position, reading);
+                readings.set(all);
+            }
+        });
+        self.set_readings(0, &readings.into_inner());
+    }
+
+    fn set_readings(&self, position: u64, readings: &BTreeMap<u64, Reading>) {
+        self.reading.set(readings.get(&position).copied().unwrap_or(Reading::Hidden));
+        for (index, child) in (0..).zip(&self.children) {
+            child.set_readings(child_position(position, index), readings);
+        }
     }
 
     pub(super) fn text(&self) -> &'a str {
