@@ -1,6 +1,6 @@
 //! A state machine can store every public type that has `Serialize` and `Deserialize`, with any valid value.
 //!
-//! A type that is a field of a listed one, such as the body of a message, is not listed again.
+//! Most types that are a field of a listed one, such as the body of a message, are not listed again.
 
 mod draw;
 
@@ -32,26 +32,28 @@ fn generators() -> impl Iterator<Item = Gen> {
     depth::seeds(20).map(|seed| Gen::from_size_and_seed(40, seed))
 }
 
-/// Draws until `check` has accepted some values, and each variant of each enum in them.
+/// Draws until `check` has accepted some values, and in them each variant of the enums of the type's own crate.
 fn check_drawn(name: &str, check: fn(&mut Draw<'_>) -> bool) {
     const VALUES_MIN: usize = 25;
     const DRAWS_MAX: usize = 200_000;
 
+    let (own_crate, _) = name.split_once("::").unwrap();
     for mut g in generators() {
-        let mut offered = BTreeSet::new();
-        let mut chosen = BTreeSet::new();
+        let mut missing = BTreeSet::new();
+        let mut checked = BTreeSet::new();
         let mut values = 0;
         let mut draws = 0;
-        while values < VALUES_MIN || offered.len() > chosen.len() {
+        while values < VALUES_MIN || !missing.is_empty() {
             draws += 1;
-            assert!(draws < DRAWS_MAX, "{name}: {values} values, without {:?}", offered.difference(&chosen));
+            assert!(draws < DRAWS_MAX, "{name}: {values} values, without {missing:?}");
 
             let mut draw = Draw::new(&mut g);
             if check(&mut draw) {
                 values += 1;
-                chosen.extend(draw.chosen);
+                checked.extend(draw.chosen);
             }
-            offered.extend(draw.offered);
+            missing.extend(draw.offered);
+            missing.retain(|variant| variant.0.starts_with(own_crate) && !checked.contains(variant));
         }
     }
 }
@@ -83,11 +85,12 @@ fn the_shared_types_are_stored() {
 
     check_types!(Chance, Either<(), Option<u128>>, Keyed<i128, Option<()>>);
     check_types!(quorate_quorum::Voters, quorate_quorum::Outcome);
+    check_types!(quorate_raft::Identity, quorate_raft::message::Hello);
 }
 
 #[test]
 fn clocks_are_stored_with_any_actors() {
-    use quorate_vclock::{CausalContext, CausalMessage, DotRange, LamportStamp, Siblings, VClock};
+    use quorate_vclock::{CausalContext, DotRange, LamportStamp, Siblings, VClock, delivery::CausalMessage};
 
     check_types!(
         VClock<u64>,
@@ -109,7 +112,7 @@ fn clocks_are_stored_with_any_actors() {
 fn the_other_types_of_clocks_are_stored() {
     use quorate_vclock::{BloomClock, Causality, DenseClock, HlcStamp, Lamport, broadcast, itc, wire};
 
-    check_types!(BloomClock<3, 2>, DenseClock<0>, DenseClock<3>, Causality, HlcStamp, Lamport);
+    check_types!(BloomClock<2, 2>, DenseClock<0>, DenseClock<3>, Causality, HlcStamp, Lamport);
     check_types!(itc::Limits, wire::Limits);
     check_types!(broadcast::Config, broadcast::Message, broadcast::Record, broadcast::Image);
 

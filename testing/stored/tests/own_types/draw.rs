@@ -84,7 +84,8 @@ impl<'a> Draw<'a> {
 
 /// A value that the type accepts.
 pub(super) fn any<T: DeserializeOwned>(g: &mut Gen) -> T {
-    (0..100_000).find_map(|_| T::deserialize(&mut Draw::new(g)).ok()).expect(type_name::<T>())
+    let value = (0..100_000).find_map(|_| T::deserialize(&mut Draw::new(g)).ok());
+    value.unwrap_or_else(|| panic!("no {} is valid", type_name::<T>()))
 }
 
 macro_rules! integers {
