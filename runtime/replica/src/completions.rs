@@ -61,6 +61,7 @@ impl<R, A> Completions<R, A> {
             }
             Outcome::Replied { .. }
             | Outcome::Written { .. }
+            | Outcome::Unstorable { .. }
             | Outcome::Restored { .. }
             | Outcome::Broken(_)
             | Outcome::Persistent(_)

@@ -57,4 +57,5 @@ mod sessions;
 mod sim;
 mod snapshots;
 mod transports;
+mod unstorable;
 mod versions;

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 
 use bytes::Bytes;
 use quorate_replica::{
-    Broken, Command, Event, Failure, Sessions, SnapshotReader, SnapshotWriter, StateMachine, Unreadable,
+    Command, Event, Failure, Sessions, SnapshotReader, SnapshotWriter, StateMachine, Unreadable,
     checks::snapshot_to_backup, read_back, read_state, write_state,
 };
 use serde::{Deserialize, Deserializer, Serialize, de::DeserializeOwned};
@@ -140,37 +140,6 @@ pub(crate) fn a_command_that_is_too_deep_is_rejected() {
 fn a_number_may_lose_its_sign_only_if_it_is_zero() {
     assert_eq!(restored(Amount("-0.00".into())), Ok(Amount("0.00".into())));
     assert!(read_back(&mut Register(Amount("-0.01".into()))).is_err());
-}
-
-/// Its state can hold what its commands cannot.
-#[expect(clippy::option_option, reason = "names cannot store it")]
-struct Cleared(Option<Option<u8>>);
-
-impl StateMachine for Cleared {
-    type Command = ();
-    type Reply = ();
-
-    fn apply(&mut self, (): ()) {
-        self.0 = Some(None);
-    }
-
-    fn snapshot(&mut self, to: &mut SnapshotWriter) {
-        to.write(&self.0);
-    }
-
-    fn restore(&mut self, from: &mut SnapshotReader<'_>) -> Result<(), Unreadable> {
-        from.read_into(&mut self.0)
-    }
-}
-
-#[test]
-fn a_state_that_would_change_in_a_snapshot_keeps_its_log() {
-    let mut node = Lab::start(config(), Cleared(None));
-    node.write(());
-    let events = node.submit(Command::Compact);
-    assert!(matches!(events[..], [.., Event::Broken(Broken::State(_))]), "{events:?}");
-
-    assert_eq!(node.restart(config(), Cleared(None)).replay().unwrap().0, Some(None));
 }
 
 #[test]

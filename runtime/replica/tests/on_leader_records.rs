@@ -8,12 +8,13 @@ use quorate_machine::{Durable, Input, InputOf, Lab, Machine, NodeId, OutboxOf, S
 use quorate_quorum::Voters;
 use quorate_raft::{Entry, Image, Payload, Term};
 use quorate_replica::{
-    Encoding,
+    Encoding, Failure,
     on_leader::{Command, Config, Event, OnLeader, RecordError},
 };
 use serde::{Deserialize, Deserializer, Serialize, de::DeserializeOwned};
 
 use crate::lab::{founded_image, started_lab_storing};
+use crate::unstorable::User;
 
 const IDS: [NodeId; 3] = [NodeId(1), NodeId(2), NodeId(3)];
 const SECOND: Duration = Duration::from_secs(1);
@@ -237,6 +238,90 @@ pub(crate) fn only_a_cluster_with_positions_stores_some_none() {
         "{:?}",
         in_checkpoint.error
     );
+}
+
+/// Keeps the last label. Its checkpoint has that as a [`User`].
+struct LastLabel(String);
+
+#[derive(Clone, Serialize, Deserialize)]
+enum LabelRecord {
+    Set(String),
+    Checkpoint(String, User),
+}
+
+impl Machine for LastLabel {
+    type Message = ();
+    type Command = String;
+    type Record = LabelRecord;
+    type Event = ();
+
+    fn step(&mut self, _: Time, input: InputOf<Self>, out: &mut OutboxOf<Self>) {
+        if let Input::Submit { command, .. } = input {
+            out.note(LabelRecord::Set(command));
+        }
+    }
+
+    fn deadline(&self) -> Option<Time> {
+        None
+    }
+
+    fn digest(&self, _: &mut dyn Hasher) {}
+}
+
+impl Durable for LastLabel {
+    type Config = ();
+    type Image = String;
+    type Error = Infallible;
+
+    fn absorb(image: &mut String, record: LabelRecord) -> Result<(), Infallible> {
+        let (LabelRecord::Set(label) | LabelRecord::Checkpoint(label, _)) = record;
+        *image = label;
+        Ok(())
+    }
+
+    fn recover((): (), label: String, _: Seed, _: Time) -> Result<Self, Infallible> {
+        Ok(Self(label))
+    }
+
+    fn checkpoint(&self, record: &mut dyn FnMut(LabelRecord)) {
+        record(LabelRecord::Checkpoint(self.0.clone(), User::with_label(&self.0)));
+    }
+}
+
+#[test]
+pub(crate) fn a_full_log_stops_no_node_and_names_a_remedy_that_works() {
+    let config = |id, log_bytes_max| {
+        let mut config = config::<LastLabel>(id, &IDS, ());
+        config.raft.log_bytes_max = log_bytes_max;
+        config
+    };
+    let set = |lab: &mut Lab<OnLeader<LastLabel>>, label: &str| {
+        for id in IDS {
+            lab.submit(id, Command::Machine(label.to_owned()));
+        }
+        lab.run(SECOND / 5);
+        lab.take_events().into_iter().find_map(|(_, event)| match event {
+            Event::Broken => panic!("a node has stopped"),
+            Event::Failed { failure, .. } => Some(failure),
+            _ => None,
+        })
+    };
+
+    let mut lab = started_lab_storing(Encoding::Names, 0, &IDS, |id| config(id, 2_000));
+    lab.run(5 * SECOND);
+    let failure = (0..200).find_map(|_| set(&mut lab, "name")).unwrap();
+    assert!(matches!(failure, Failure::LogFull { path } if path.as_str() == "Checkpoint[1]"), "{failure}");
+
+    for id in IDS {
+        lab.start(id, config(id, 4_000)).unwrap();
+        lab.run(5 * SECOND);
+    }
+    assert_eq!(set(&mut lab, "colour"), None);
+    lab.run(20 * SECOND);
+    for node in IDS.map(|id| lab.node(id).unwrap()) {
+        assert_eq!(node.image(), "colour");
+        assert_eq!(node.raft().status().snapshot.index, node.raft().status().committed);
+    }
 }
 
 /// Writes each command as a record, and keeps them all.

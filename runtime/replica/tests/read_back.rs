@@ -1,8 +1,7 @@
 //! Commands and snapshots that can be encoded by position, but not decoded again.
 
 use quorate_replica::{
-    Broken, Command, Encoding, Event, Failure, SnapshotReader, SnapshotWriter, StateMachine, Unreadable,
-    read_back,
+    Command, Encoding, Event, Failure, SnapshotReader, SnapshotWriter, StateMachine, Unreadable, read_back,
 };
 use serde::{Deserialize, Serialize};
 
@@ -95,24 +94,16 @@ pub(crate) fn nothing_is_removed_from_the_log_for_a_snapshot_that_cannot_be_read
     let mut settings = config();
     settings.snapshot_log_bytes_min = 1_000;
     let mut node = Lab::start_by_position(settings.clone(), Total::new(Snapshots::Undecodable));
-    let mut written = 0;
-    let why = loop {
-        let events = node.submit(Command::Write(1));
-        let broken = events
-            .iter()
-            .find_map(|event| if let Event::Broken(why) = event { Some(why.clone()) } else { None });
-        written += u64::from(events.iter().any(|event| matches!(event, Event::Applied { .. })));
-        if let Some(why) = broken {
-            break why;
-        }
-        assert!(written < 1_000);
-    };
-    assert!(matches!(why, Broken::State(_)), "{why}");
+    let written = 100;
+    for _ in 0..written {
+        node.submit(Command::Write(1));
+    }
+    let why = node.replica().snapshot_error().unwrap();
     assert!(why.to_string().contains("read back"), "{why}");
 
     let mut node = node.restart(settings, Total::new(Snapshots::Decodable));
     let events = node.submit(Command::Read(ReadNumber(|state| state.value.number)));
-    assert!(matches!(events[..], [Event::Answered { answer, .. }] if answer >= written), "{events:?}");
+    assert!(matches!(events[..], [Event::Answered { answer, .. }] if answer == written), "{events:?}");
 }
 
 #[test]

@@ -74,7 +74,7 @@ pub(crate) type Disk = Arc<Mutex<Tables>>;
 #[derive(Default)]
 pub(crate) struct Tables {
     /// As JSON, so that a program with any type can open them.
-    rows: Vec<Value>,
+    pub(crate) rows: Vec<Value>,
     metadata: BTreeMap<u32, Vec<u8>>,
 }
 

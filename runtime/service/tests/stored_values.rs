@@ -263,16 +263,19 @@ impl<T: Item + Default, const IS_BY_POSITION: bool> StateMachine for Defaults<T,
     }
 }
 
-/// Writes twice, and returns why the node stops at a compaction.
-fn failed_compaction<S: StateMachine<Command = (), Reply = ()> + Send + 'static>(node: &Node<S>) -> Broken {
+/// Writes twice, fails to compact, and stops the node. Returns the error that it has logged for the type with this name.
+fn failed_compaction<S: StateMachine<Command = (), Reply = ()> + Send + 'static>(
+    node: &Node<S>,
+    name: &str,
+) -> String {
+    logged();
     for _ in 0..2 {
         block_on(node.write(())).unwrap();
     }
-    assert_eq!(block_on(node.compact()), Err(Error::Stopped));
+    assert!(matches!(block_on(node.compact()), Err(Error::Unstorable { .. })));
 
-    let why = why_broken(node);
-    assert!(matches!(why, Broken::State(_)), "{why}");
-    why
+    stop_all([node]);
+    wait_for_line(&["ERROR", "cannot be stored", name])
 }
 
 #[test]
@@ -287,8 +290,7 @@ fn a_state_that_names_would_change_keeps_its_log_and_can_switch_to_positions() {
     }
 
     let alone = Alone::new();
-    let why = failed_compaction(&alone.start(Defaults::<Marked>(Vec::new())));
-    assert_mentions(&why, "Marked");
+    let why = failed_compaction(&alone.start(Defaults::<Marked>(Vec::new())), "Marked");
     assert_mentions(&why, "`Some(())`");
 
     for _ in 0..2 {
@@ -308,7 +310,7 @@ fn a_state_that_positions_cannot_store_keeps_its_log_and_is_converted_by_a_rescu
     }
 
     let alone = Alone::new();
-    let why = failed_compaction(&alone.start(Defaults::<User, BY_POSITION>(Vec::new())));
+    let why = failed_compaction(&alone.start(Defaults::<User, BY_POSITION>(Vec::new())), "by_a_rescue::User");
     assert_mentions(&why, "skip_serializing_if");
 
     let backup = Backup::rescue(&alone.config(), Defaults::<User>(Vec::new())).unwrap();

@@ -61,6 +61,11 @@ pub enum Error {
     /// A call timed out because this node takes no part in a cluster. The text has the cause and the remedy.
     #[error("{0}")]
     Waiting(String),
+    /// A write was not sent, because the state of its shard cannot be stored, and the log has reached
+    /// [`Settings::log_bytes_max`](crate::Settings::log_bytes_max). The text has the value's path and the remedy. A node learns
+    /// this from a write that it has sent, which ends as [`Unknown`](Self::Unknown).
+    #[error("{0}")]
+    LogFull(String),
 }
 
 /// Why a node stopped: its replica of a shard would have diverged from the other replicas. Keep its data

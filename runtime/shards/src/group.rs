@@ -8,6 +8,7 @@ mod leader;
 mod log;
 mod quiesce;
 mod reconcile;
+mod unstorable;
 mod waiters;
 
 use std::{
@@ -17,7 +18,7 @@ use std::{
 
 use quorate_machine::{Effect, Input, InputOf, Machine, NodeId, Outbox, OutboxOf, Time};
 use quorate_raft::{Index, LogId, RaftNode};
-use quorate_replica::{Encoding, Unreadable};
+use quorate_replica::{Encoding, Unreadable, checks::Backoff};
 use serde::{Deserialize, Serialize};
 
 use self::{leader::Leader, quiesce::Clock};
@@ -49,6 +50,7 @@ pub(crate) struct Group {
     snapshot_bytes: usize,
     /// Whether the group waits for [`Command::Snapshot`].
     wants_snapshot: bool,
+    backoff: Backoff,
     /// Set once this replica leads and has applied all entries of earlier terms.
     leader: Option<Box<Leader>>,
     /// Numbers the reads across terms, since Raft may still confirm a read of an earlier term.
@@ -128,6 +130,7 @@ impl Group {
             log_bytes: 0,
             snapshot_bytes: 0,
             wants_snapshot: false,
+            backoff: Backoff::default(),
             leader: None,
             last_read_tag: 0,
             clock,
@@ -208,7 +211,8 @@ impl Machine for Group {
 
     fn deadline(&self) -> Option<Time> {
         let leader = self.leader.as_ref().map_or(Time::MAX, |leader| leader.deadline());
-        self.clock.on_node_clock(self.raft.deadline()?.min(leader))
+        let own = self.raft.deadline().and_then(|at| self.clock.on_node_clock(at.min(leader)));
+        own.into_iter().chain(self.backoff.deadline()).min()
     }
 
     fn digest(&self, mut hasher: &mut dyn Hasher) {

@@ -24,7 +24,7 @@ mod state;
 // Types of the public interface, so that users depend on this crate alone.
 pub use quorate_host::{Address, CertificateFiles, Limits};
 pub use quorate_replica::{
-    Encoding, SnapshotError, SnapshotReader, SnapshotWriter, StateMachine, Unreadable,
+    Encoding, SnapshotError, SnapshotReader, SnapshotWriter, StateMachine, Unreadable, ValuePath,
 };
 pub use quorate_service::block_on;
 

@@ -14,6 +14,7 @@ mod disk;
 mod encoded;
 mod exports;
 mod founding;
+mod full_logs;
 mod message;
 mod node;
 mod peers;

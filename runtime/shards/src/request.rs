@@ -20,6 +20,9 @@ pub(crate) const BYTES_MAX: usize = 1 << 20;
 /// The most keys in a transaction.
 pub(crate) const KEYS_MAX: usize = 1024;
 
+/// The position of [`Answer::log_full`].
+pub(crate) const LOG_FULL: usize = KEYS_MAX + 1;
+
 /// The encoded reply to one change or query.
 pub(crate) type Outcome = Result<SmallBytes, Error>;
 
@@ -83,6 +86,12 @@ impl Answer {
     /// Reports that the call needs a key whose lock may be held for long. This is encoded as an outcome at an
     /// impossible position, because nodes of 0.2.0 send and expect that form.
     pub(crate) const STALE_LOCK: Self = Self::Outcome(KEYS_MAX, Err(Error::Unavailable));
+
+    /// Reports that the shard's log is full and cannot be compacted. Nodes of 0.2.0 cannot decode a new variant, but ignore
+    /// an outcome at this position.
+    pub(crate) const fn log_full(why: String) -> Self {
+        Self::Outcome(LOG_FULL, Err(Error::Invalid(why)))
+    }
 }
 
 impl Request {

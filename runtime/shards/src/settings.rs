@@ -51,6 +51,9 @@ pub struct Settings {
     /// How many bytes of log a shard applies before its next snapshot, unless its last snapshot was larger.
     /// Default: 256 KiB.
     pub snapshot_log_bytes_min: usize,
+    /// How many bytes of log a shard may hold in memory, at least 2 MiB. It takes a snapshot after a quarter of that at the
+    /// latest, so the log only becomes [full](crate::Error::LogFull) while its state cannot be stored. Default: 256 MiB.
+    pub log_bytes_max: usize,
     /// The size in bytes of the chunks in which a shard is sent when it moves or splits, up to 1 MiB.
     /// Default: 256 KiB.
     ///
@@ -72,6 +75,7 @@ impl Default for Settings {
             calls_max: 16_384,
             calls_bytes_max: 256 << 20,
             snapshot_log_bytes_min: 256 << 10,
+            log_bytes_max: 256 << 20,
             piece_bytes: 256 << 10,
         }
     }
@@ -93,6 +97,7 @@ impl Settings {
             (!self.call_timeout.is_zero(), "call_timeout must not be zero"),
             (self.calls_max > 0, "calls_max must not be zero"),
             (self.calls_bytes_max > 0, "calls_bytes_max must not be zero"),
+            (self.log_bytes_max >= 2 * BYTES_MAX, "log_bytes_max must be at least 2 MiB"),
             ((1..=BYTES_MAX).contains(&self.piece_bytes), "piece_bytes must be 1 to 1048576"),
         ];
         rules.into_iter().find(|(holds, _)| !holds).map(|(_, rule)| rule)

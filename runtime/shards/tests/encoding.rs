@@ -401,12 +401,12 @@ pub(crate) fn a_log_is_replayed_on_the_state_with_which_it_began() {
     assert_eq!(cluster.read(1, 1), Ok(5));
 }
 
-/// The next snapshot stops the node, and a corrected program still finds all writes.
-fn assert_stops_with_its_log<S: Part, Corrected: Part>(cause: &str) {
+/// The next snapshot fails, and a corrected program still finds all writes.
+fn assert_keeps_its_log<S: Part, Corrected: Part>(cause: &str) {
     let mut cluster = cluster_of::<S>(1);
     compact(&mut cluster, &1_i64);
-    let broken = take_broken(&mut cluster);
-    assert!(matches!(&broken[..], [why] if why.contains(cause)), "{broken:?}");
+    let why = cluster.status(1).parts.remove(0).snapshot_error.unwrap();
+    assert!(why.to_string().contains(cause), "{why}");
 
     restart::<Corrected>(&mut cluster, [1]);
     compact(&mut cluster, &1_i64);
@@ -415,18 +415,18 @@ fn assert_stops_with_its_log<S: Part, Corrected: Part>(cause: &str) {
 }
 
 #[test]
-pub(crate) fn a_state_that_names_cannot_store_stops_the_node_until_it_asks_for_positions() {
-    assert_stops_with_its_log::<Counter<HAS_SOME_NONE>, Counter<HAS_SOME_NONE_BY_POSITION>>("Some(None)");
+pub(crate) fn a_state_that_names_cannot_store_keeps_its_log_until_it_asks_for_positions() {
+    assert_keeps_its_log::<Counter<HAS_SOME_NONE>, Counter<HAS_SOME_NONE_BY_POSITION>>("Some(None)");
 }
 
 #[test]
 pub(crate) fn a_snapshot_with_raw_bytes_is_restored_before_it_replaces_the_log() {
-    assert_stops_with_its_log::<Counter<FORGETS_RAW_BYTES>, Counter<PLAIN>>("cannot be read back");
+    assert_keeps_its_log::<Counter<FORGETS_RAW_BYTES>, Counter<PLAIN>>("cannot be read back");
 }
 
 #[test]
 pub(crate) fn a_snapshot_with_an_unread_value_does_not_replace_the_log() {
-    assert_stops_with_its_log::<Counter<FORGETS_A_VALUE>, Counter<PLAIN>>("cannot be read back");
+    assert_keeps_its_log::<Counter<FORGETS_A_VALUE>, Counter<PLAIN>>("cannot be read back");
 }
 
 #[test]

@@ -23,6 +23,7 @@ fn start(lab: &mut Lab<Node>, id: NodeId, trial: &mut Trial) -> Started {
     trial.vary("calls_max", &mut settings.calls_max);
     trial.vary("calls_bytes_max", &mut settings.calls_bytes_max);
     trial.vary("snapshot_log_bytes_min", &mut settings.snapshot_log_bytes_min);
+    trial.vary("log_bytes_max", &mut settings.log_bytes_max);
     trial.vary("piece_bytes", &mut settings.piece_bytes);
 
     start_member(lab, id, config, Command::new_cluster())

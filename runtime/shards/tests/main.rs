@@ -23,3 +23,4 @@ mod restored;
 mod running;
 mod sim;
 mod transactions;
+mod unstorable;

@@ -7,7 +7,7 @@ use serde::{Serialize, de::DeserializeOwned};
 use thiserror::Error;
 
 use crate::{
-    Encoding, Unreadable,
+    Encoding, Unreadable, ValuePath,
     applier::without_panic,
     encoding::{DEPTH_MAX, named},
     misread::is_misread,
@@ -31,10 +31,13 @@ pub enum RecordError {
     /// A checkpoint has the record, so log compaction was postponed. There, a record must also be accepted by `absorb`.
     /// By position, it must have at least one byte, and be decoded from exactly its own bytes when others follow.
     #[error(
-        "the log was not compacted, because a record of the type {type_name} cannot be read back: {cause}"
+        "the log was not compacted, because {} in a record of the type {type_name} cannot be read back: {cause}",
+        .path.phrase()
     )]
     #[non_exhaustive]
     InCheckpoint {
+        /// Where the value is in the record.
+        path: ValuePath,
         /// The name of the record's type.
         type_name: &'static str,
         /// The likely cause.

@@ -88,7 +88,8 @@ pub enum Event<C, E> {
         /// The caller's tag.
         tag: Tag,
     },
-    /// Such a command has failed, or its outcome is unknown. It is safe to submit it again.
+    /// Such a command has failed, or its outcome is unknown. It is safe to submit it again. A command for the instance fails
+    /// only with [`Failure::LogFull`].
     Failed {
         /// The caller's tag.
         tag: Tag,
@@ -100,8 +101,7 @@ pub enum Event<C, E> {
     /// [`OnLeader::read_error`](super::OnLeader::read_error), and upgrade and restart the node.
     ///
     /// A node that can read the records, but cannot recover the state machine from them, keeps following and
-    /// postpones log compaction. It stops when it is elected, or when its log is full. One whose checkpoint has a
-    /// [`RecordError`](super::RecordError) also stops when its log is full.
+    /// postpones log compaction. It stops when it is elected, or when its log is full.
     ///
     /// A node also stops if its committed entries conflict with its leader's log, which
     /// [`RaftNode::last_ignored`](quorate_raft::RaftNode::last_ignored) then reports. Keep its write-ahead log.

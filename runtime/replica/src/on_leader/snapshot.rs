@@ -12,8 +12,11 @@ use super::{
     instance::Applied,
 };
 use crate::{
-    Encoding, Unreadable,
-    encoding::named::{USUAL_BYTES, decode_own},
+    Encoding, Unreadable, ValuePath,
+    encoding::{
+        DEPTH_MAX,
+        named::{USUAL_BYTES, decode_own},
+    },
     misread::USUAL_CAUSES,
     named_envelope::other_type,
 };
@@ -39,6 +42,21 @@ pub(super) fn write<M: Durable<Record: Serialize + DeserializeOwned>>(
     let bytes = Bytes::from(bytes);
     let chunks = bytes.chunks(chunk_bytes_max).map(|chunk| bytes.slice_ref(chunk));
     Ok(chunks.collect())
+}
+
+/// Searches the checkpoint that [`write`] has rejected.
+#[cold]
+pub(super) fn find_unstorable<M: Durable<Record: Serialize + DeserializeOwned>>(
+    machine: &M,
+    encoding: Encoding,
+) -> ValuePath {
+    let mut path = None;
+    machine.checkpoint(&mut |record| {
+        if path.is_none() && encoding.encode(&record).is_err() {
+            path = Some(ValuePath::find(encoding, DEPTH_MAX, &record));
+        }
+    });
+    path.unwrap_or_default()
 }
 
 fn write_with_names<M: Durable<Record: Serialize + DeserializeOwned>>(

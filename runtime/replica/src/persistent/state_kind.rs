@@ -10,7 +10,7 @@ use super::{
     StreamCounters, Task, message::StreamMessage, receiver::Receiver, sender::Sender, settings::Settings,
     task::Effects,
 };
-use crate::{Command, Config};
+use crate::{Command, Config, Unreadable};
 
 /// Where a node's state is.
 #[derive(Clone, Debug)]
@@ -41,6 +41,8 @@ pub struct DatabaseState {
     pub(super) receiver: Receiver,
     pub(super) effects: Effects,
     pub(super) counters: StreamCounters,
+    /// A follower that needs a snapshot, and why a row of it cannot be sent.
+    pub(super) unsent_row: Option<(NodeId, Unreadable)>,
 }
 
 impl DatabaseState {
@@ -64,7 +66,13 @@ impl StateKind {
             receiver: Receiver::new(config),
             effects: Effects::new(),
             counters: StreamCounters::default(),
+            unsent_row: None,
         }))
+    }
+
+    pub(crate) fn row_error(&self) -> Option<&Unreadable> {
+        let Self::Database(database) = self else { return None };
+        database.unsent_row.as_ref().map(|(_, why)| why)
     }
 
     pub(crate) const fn is_database(&self) -> bool {

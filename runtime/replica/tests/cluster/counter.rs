@@ -2,6 +2,8 @@
 
 use quorate_replica::{SnapshotReader, SnapshotWriter, StateMachine, Unreadable};
 
+use crate::unstorable::Lossy;
+
 /// A counter that writes and restores its state in two pieces or more, so that other events come between
 /// them.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -21,6 +23,8 @@ pub(crate) struct Counter {
     unread: usize,
     /// How many bytes follow the sum. Any counter can restore the snapshot.
     padding: usize,
+    /// Whether it cannot be stored while its sum is odd.
+    pub(super) is_fragile: bool,
 }
 
 impl Counter {
@@ -59,6 +63,9 @@ impl StateMachine for Counter {
             return;
         }
 
+        if self.is_fragile && self.being_written % 2 == 1 {
+            to.write(&Lossy { lost: 1 });
+        }
         to.write(&self.being_written);
         to.put(&vec![0; self.padding]);
     }

@@ -2,7 +2,7 @@
 
 use quorate_machine::{Effect, NodeId};
 use quorate_raft::{Index, Record, Role};
-use quorate_replica::Event;
+use quorate_replica::{Event, Failure};
 use quorate_sim::{Marks, Step, StepKind, View};
 
 use super::{Clients, Cluster, Kind, NodeEvent, options::Options};
@@ -26,8 +26,11 @@ const NEW_DISK: &str = "voted with a disk that has replaced a lost one";
 /// Only the wrapper of a detached node observes this.
 pub(crate) const BY_LEASE: &str = "answered a read under a lease";
 const REPLAYED: &str = "compacted a long log before its start";
+const UNSTORABLE: &str = "failed a caller because the state could not be stored";
+const STAYED_FULL: &str = "failed a write because its full log could not be compacted";
 
 pub(super) const WITH_LARGE_STATE: &[&str] = &[REPLAYED];
+pub(super) const WITH_FRAGILE_STATE: &[&str] = &[SNAPSHOT, RESTORED, UNSTORABLE, STAYED_FULL];
 
 pub(super) const fn of(clients: Clients) -> &'static [&'static str] {
     macro_rules! common_and {
@@ -79,6 +82,14 @@ pub(super) fn mark<K: Kind>(view: &View<'_, Cluster<K>>, step: &Step<'_, Cluster
         (RETRIED, client.has_pending_retry()),
         (READ_SNAPSHOT, client.read_snapshot),
         (SESSION_LOST, client.lost_session),
+        (
+            UNSTORABLE,
+            emits(&|event| matches!(event, Event::Failed { failure: Failure::Unstorable { .. }, .. })),
+        ),
+        (
+            STAYED_FULL,
+            emits(&|event| matches!(event, Event::Failed { failure: Failure::LogFull { .. }, .. })),
+        ),
         (FULL, raft.needs_snapshot()),
         (IN_BATCHES, matches!(step.kind, StepKind::Persisted(_)) && step.effects.iter().any(persists_chunk)),
         (REPLACED, emits(&removes_node_1)),

@@ -149,18 +149,25 @@ impl Clients {
 pub(crate) struct Cluster<K> {
     clients: Clients,
     has_large_state: bool,
+    has_fragile_state: bool,
     kind: PhantomData<fn() -> K>,
 }
 
 impl<K: Kind> Cluster<K> {
     pub(crate) const fn of(clients: Clients) -> Self {
-        Self { clients, has_large_state: false, kind: PhantomData }
+        Self { clients, has_large_state: false, has_fragile_state: false, kind: PhantomData }
     }
 
     /// Snapshots exceed `log_bytes_max`. As in a service, nodes expect checkpoints, and replay a long log
     /// before they start. For plans [`with_long_logs`].
     pub(crate) const fn with_large_state(self) -> Self {
         Self { has_large_state: true, ..self }
+    }
+
+    /// Half of the commands leave a state that cannot be stored. No operator raises the limit of a full log, so this is for
+    /// clients that give up.
+    pub(crate) const fn with_fragile_state(self) -> Self {
+        Self { has_fragile_state: true, ..self }
     }
 }
 
@@ -200,7 +207,9 @@ impl<K: Kind> Subject for Cluster<K> {
 
         let padding = if has_large_state { LARGE_STATE_BYTES } else { 0 };
         let is_checked = rng.below(2) == 0;
-        let mut state = Counters::new(Counter::new(is_checked, padding));
+        let mut counter = Counter::new(is_checked, padding);
+        counter.is_fragile = self.has_fragile_state;
+        let mut state = Counters::new(counter);
 
         let recover = move |image, seed: Seed, now| {
             if options.keeps_state {
@@ -302,6 +311,9 @@ impl<K: Kind> Subject for Cluster<K> {
     }
 
     fn marks(&self) -> &'static [&'static str] {
+        if self.has_fragile_state {
+            return marks::WITH_FRAGILE_STATE;
+        }
         if self.has_large_state { marks::WITH_LARGE_STATE } else { marks::of(self.clients) }
     }
 
@@ -309,10 +321,12 @@ impl<K: Kind> Subject for Cluster<K> {
         marks::mark(view, step, marks);
     }
 
-    /// No log stays full.
+    /// No log stays full, unless its state cannot be stored.
     fn at_rest(&self, view: &View<'_, Self>) -> Result<(), String> {
         let is_full = |node: &&quorate_sim::Node<Self>| {
-            node.machine().is_some_and(|machine| machine.raft().needs_snapshot())
+            let Some(machine) = node.machine() else { return false };
+            let is_unstorable = self.has_fragile_state && machine.sum().is_none_or(|sum| sum % 2 == 1);
+            machine.raft().needs_snapshot() && !is_unstorable
         };
         match view.nodes().iter().find(is_full) {
             Some(node) => Err(format!("the log of {} is full, and nobody compacts it", node.id())),

@@ -20,6 +20,7 @@ mod tests {
     pub(crate) mod pacing;
     pub(crate) mod races;
     pub(crate) mod transactions;
+    pub(crate) mod unstorable;
 }
 
 use cluster::{Cluster, lasting, plan};

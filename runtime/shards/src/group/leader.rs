@@ -114,11 +114,13 @@ impl Group {
             self.report_stale_lock(share.call, share.keys(), out);
         }
 
-        let Some(leader) = &mut self.leader else { return Ok(()) };
         // While Raft accepts no entries, no new work starts.
-        if leader.has_proposed() {
+        let is_blocked = self.leader.as_ref().is_some_and(|leader| leader.has_proposed());
+        if is_blocked && !self.on_blocked_request(&request, out) {
             return Ok(());
         }
+
+        let Some(leader) = &mut self.leader else { return Ok(()) };
         if let Some(call) = request.call() {
             let is_admitted = leader.work.admit(call, &self.view.config.settings);
             if !is_admitted {

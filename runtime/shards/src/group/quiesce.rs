@@ -37,6 +37,10 @@ impl Clock {
         self.now
     }
 
+    pub(super) const fn node_now(&self) -> Time {
+        self.node_now
+    }
+
     /// Converts a deadline of the group to the node's time. `None` while the clock is stopped.
     pub(super) fn on_node_clock(&self, at: Time) -> Option<Time> {
         (!self.is_quiescent).then(|| self.node_now + at.since(self.now))

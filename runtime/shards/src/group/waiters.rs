@@ -167,6 +167,10 @@ impl Group {
     /// are released, which can take as long as another shard is down. So the cut is proposed only when no key
     /// there is locked, or about to be.
     pub(super) fn cut_or_reserve(&mut self, fetch: Fetch, out: &mut Out) -> Result<(), Unreadable> {
+        if self.snapshot_error().is_some() {
+            return Ok(());
+        }
+
         let Fetch { new, at, .. } = fetch;
         let expires_at = self.clock.now() + self.view.config.settings.election_timeout;
         let is_locked = self.replicated.locks.has_any_from(&at);
@@ -179,7 +183,9 @@ impl Group {
             // Aborts the transactions that wait in the range. Their coordinator may be down.
             return self.retry_waiters(out);
         }
-        self.propose(&Entry::Cut(new, at));
+        if self.can_cut(new, &at)? {
+            self.propose(&Entry::Cut(new, at));
+        }
         Ok(())
     }
 

@@ -14,6 +14,7 @@ use super::{
     Event, Node, Reply,
     command::Call,
     encoded::Form,
+    full_logs::FullLogs,
     retransmit::{Flows, InFlight, Kind},
     retry_queue::RetryQueue,
     timers::Timers,
@@ -25,7 +26,7 @@ use crate::{
     export::Export,
     id::{CallId, DIRECTORY, GroupId},
     queue_map::QueueMap,
-    request::{Answer, Change, Outcome, Read, Request, Share},
+    request::{Answer, Change, LOG_FULL, Outcome, Read, Request, Share},
     small_bytes::SmallBytes,
     state::decode,
 };
@@ -47,6 +48,7 @@ pub(super) struct Calls {
     /// Two queues, indexed by [`PendingCall::queue`].
     retry_queues: [RetryQueue; 2],
     pub(super) flows: Flows,
+    full_logs: FullLogs,
     rng: Rng,
     /// The load of all pending calls, and of those that are stalled.
     pending: Load,
@@ -92,6 +94,7 @@ impl Calls {
             timers: Timers::default(),
             retry_queues: Default::default(),
             flows: Flows::default(),
+            full_logs: FullLogs::default(),
             rng,
             pending: Load::default(),
             stalled: Load::default(),
@@ -150,6 +153,13 @@ impl Calls {
             }
 
             let mut request = oldest.and_then(|oldest| waiting.request(number, oldest, &view.table));
+            if let Some(error) =
+                request.as_ref().and_then(|(group, due)| self.full_logs.check(now, *group, due))
+            {
+                self.remove(now, number)?.give_up(error, out);
+                continue;
+            }
+
             let is_unavailable = knows_health
                 && request
                     .as_ref()
@@ -220,6 +230,11 @@ impl Calls {
         let Some(waiting) = self.waiting.get_mut(call.number) else { return };
         match answer {
             _ if answer == Answer::STALE_LOCK => self.on_stale_lock(now, call.number),
+            Answer::Outcome(LOG_FULL, outcome) => {
+                if let (Some(in_flight), Err(Error::Invalid(why))) = (waiting.in_flight, outcome) {
+                    self.full_logs.insert(in_flight.group, now + view.config.settings.call_timeout, why);
+                }
+            }
             Answer::Outcome(index, outcome) if !waiting.is_ahead_of(&view.table, &outcome) => {
                 let Some(result) = waiting.complete(index, outcome) else { return };
                 if let Some(in_flight) = waiting.in_flight {

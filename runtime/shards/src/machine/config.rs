@@ -93,7 +93,7 @@ impl Config {
         (self.check_initial_state)(encoding).map_err(|why| RecoverError::State(why.to_string()))
     }
 
-    /// The Raft configuration of a replica. The size limits are not configurable, so that every node accepts
+    /// The Raft configuration of a replica. The sizes of entries and chunks are not configurable, so that every node accepts
     /// what any other has written.
     pub(super) fn raft(
         &self,
@@ -102,7 +102,7 @@ impl Config {
     ) -> Result<quorate_raft::Config, RecoverError> {
         let voters = Voters::majority(founders.iter().copied());
         let voters = voters.map_err(|_| RecoverError::Config("a group needs initial members"))?;
-        let Settings { heartbeat, election_timeout, .. } = self.settings;
+        let Settings { heartbeat, election_timeout, log_bytes_max, .. } = self.settings;
         Ok(quorate_raft::Config {
             heartbeat,
             election_timeout,
@@ -113,6 +113,7 @@ impl Config {
             snapshot_part_bytes_max: BYTES_MAX,
             inflight_messages_max: INFLIGHT_MESSAGES_MAX,
             inflight_bytes_max: INFLIGHT_BYTES_MAX,
+            log_bytes_max,
             log_keep_entries: 0,
             ..quorate_raft::Config::new(member.in_raft(), voters)
         })

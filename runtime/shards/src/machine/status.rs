@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use quorate_machine::NodeId;
 
 use super::Node;
-use crate::{Encoding, Key, Layout, Part, Pending, directory::Stage, group::Group};
+use crate::{Encoding, Key, Layout, Part, Pending, Unreadable, directory::Stage, group::Group};
 
 /// One node's view of its cluster. It may be stale.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -58,6 +58,9 @@ pub struct PartStatus {
     pub is_resting: bool,
     /// Whether a transaction has locked a key in this node's replica.
     pub has_locks: bool,
+    /// Why this node's replica cannot be stored, with the value's [path](Unreadable::path). Until a write removes that value,
+    /// the log grows, a split waits, and a backup fails.
+    pub snapshot_error: Option<Unreadable>,
 }
 
 impl Node {
@@ -77,6 +80,7 @@ impl Node {
                 bytes: replica.map(Group::bytes),
                 is_resting: replica.is_some_and(Group::is_quiescent),
                 has_locks: replica.is_some_and(|replica| !replica.replicated.locks.is_empty()),
+                snapshot_error: replica.and_then(Group::snapshot_error).cloned(),
             }
         });
         let unreachable = table.nodes.keys().filter(|node| !self.view.reaches(**node));

@@ -3,14 +3,14 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use quorate_machine::Time;
-use tracing::{debug, info, warn};
+use tracing::{debug, error, info, warn};
 
 use crate::{Operation, PartStatus, Status, machine::Node};
 
 const COMPARE_EVERY: Duration = Duration::from_secs(1);
 /// How often a warning is repeated while its cause lasts.
 const REMIND_EVERY: Duration = Duration::from_secs(30);
-/// How many blocked changes other than moves are named at a time.
+/// How many blocked changes other than moves, or shards that cannot be stored, are named at a time.
 const WARNINGS_MAX: usize = 8;
 
 #[derive(Default)]
@@ -137,5 +137,16 @@ fn warn_of_stalls(node: u64, before: &Status, now: &Status) -> bool {
     if let Some((first, _)) = leaderless.first() {
         warn!(node, shards = leaderless.len(), first = first.id, "shards have no leader");
     }
-    blocked().next().is_some() || !leaderless.is_empty()
+
+    let unstorable = || now.parts.iter().filter_map(|shard| Some((shard.id, shard.snapshot_error.as_ref()?)));
+    for (shard, why) in unstorable().take(WARNINGS_MAX) {
+        error!(
+            node,
+            shard,
+            %why,
+            "the state cannot be stored, so the log is not compacted: remove the value with a write. If the log is full, first \
+             restart each node with a larger `log_bytes_max`"
+        );
+    }
+    blocked().next().is_some() || !leaderless.is_empty() || unstorable().next().is_some()
 }

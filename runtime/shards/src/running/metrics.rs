@@ -61,6 +61,14 @@ pub(super) fn page(id: u64, status: &Status, failures: &Failures) -> String {
     });
     add_gauge_per_shard("quorate_shard_leader", "The node that leads, 0 if unknown.", |shard| shard.leader);
     add_gauge_per_shard("quorate_shard_applied_index", "The last applied log entry.", |shard| shard.applied);
+
+    page += "# HELP quorate_shard_unstorable 1 while the value at the path cannot be stored.\n";
+    page += "# TYPE quorate_shard_unstorable gauge\n";
+    for shard in replicas() {
+        let Some(why) = &shard.snapshot_error else { continue };
+        let path = why.path().unwrap_or_default().label();
+        let _ = writeln!(page, "quorate_shard_unstorable{{shard=\"{}\",path=\"{path}\"}} 1", shard.id);
+    }
     page
 }
 
