@@ -2,7 +2,7 @@
 //! They are not part of the public API.
 //!
 //! Two more are beside their rules, because this crate needs them too: `missing_upto` in `replication/follower.rs`,
-//! and `knows_own_removal` in `membership/removal.rs`.
+//! and `knows_own_removal` in `membership/removal.rs`. Those of the cluster version are in `membership/cluster_version.rs`.
 
 mod replay;
 

@@ -10,8 +10,10 @@
 //! | `change.rs` | how a leader takes a change through joint consensus |
 //! | `readiness.rs` | when the new voters have caught up far enough |
 //! | `removal.rs` | how a node learns that it has been removed |
+//! | `cluster_version.rs` | how a membership records that all members have been upgraded |
 
 mod change;
+pub(crate) mod cluster_version;
 mod edit;
 pub(crate) mod log;
 pub(crate) mod members;

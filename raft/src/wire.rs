@@ -5,6 +5,7 @@
 //!
 //! A node cannot decode a kind that it does not know, so the reader of a new kind must be released before its writer.
 //! Until then, [`Body::Promised`] is written as the response to a batch that no node has forwarded, which 0.2.0 ignores.
+//! Nor does 0.2.0 read the term of a [`Body::Hello`], so that carries [`Hello::is_upgraded`].
 
 use core::time::Duration;
 
@@ -12,7 +13,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use crate::{
     id::{Index, Term},
-    message::{Batches, Body, Message},
+    message::{Batches, Body, Hello, Message},
     shared::envelope::{Addressed, Envelope},
 };
 
@@ -26,6 +27,8 @@ const REMOVED: u64 = 2;
 const MISSING_RANGE: u64 = u64::MAX - 1;
 /// No round and no forwarded batch has this bit in its number.
 const FLAG: u64 = 1 << 63;
+/// No node has this term, which marks [`Hello::is_upgraded`].
+const UPGRADED: Term = Term(u64::MAX - 3);
 
 #[derive(Serialize, Deserialize)]
 #[serde(rename = "Message")]
@@ -39,7 +42,9 @@ impl Serialize for Message {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let reserved = reserved_value_of(&self.body);
         let body = Addressed { envelope: Some(self.envelope), body: reserved.as_ref().unwrap_or(&self.body) };
-        Encoded { term: self.term, body }.serialize(serializer)
+        let is_upgraded = matches!(self.body, Body::Hello(Hello { is_upgraded: true, .. }));
+        let term = if is_upgraded { UPGRADED } else { self.term };
+        Encoded { term, body }.serialize(serializer)
     }
 }
 
@@ -47,6 +52,11 @@ impl<'de> Deserialize<'de> for Message {
     #[inline]
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let Encoded { term, body: Addressed { envelope, body } } = Encoded::deserialize(deserializer)?;
+        if let (Body::Hello(hello), UPGRADED) = (&body, term) {
+            let body = Body::Hello(Hello { is_upgraded: true, ..*hello });
+            return Ok(Self { envelope: envelope.unwrap_or(Envelope::ZERO), term: Term(0), body });
+        }
+
         let body = promise_of(&body).unwrap_or(body);
         match envelope {
             Some(envelope) => Ok(Self { envelope, term, body }),

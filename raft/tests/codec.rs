@@ -78,7 +78,15 @@ fn the_bounds_hold_at_the_extremes() {
     let wal = WalId(number);
     let envelope = Envelope { cluster, from: wal, to: wal };
     let stage = Stage::Admitted;
-    let hello = Hello { wal, stage, cluster, list: number, is_request: true, standing: Standing::Unknown };
+    let hello = Hello {
+        wal,
+        stage,
+        cluster,
+        list: number,
+        is_request: true,
+        standing: Standing::Unknown,
+        is_upgraded: false,
+    };
     let own = Peer { node: NodeId(number), wal };
     for length in [0, 1, 127, 128, 16_383, 16_384, 2_097_151, 2_097_152] {
         let bytes = Bytes::from(vec![0xff; length]);

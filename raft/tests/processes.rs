@@ -344,6 +344,7 @@ fn hello(list: &str, from: u64, to: u64) -> Vec<u8> {
         list: 0,
         is_request: true,
         standing: Standing::Unknown,
+        is_upgraded: false,
     };
     let message = Message { envelope: Envelope::ZERO, term: Term(0), body: Body::Hello(hello) };
     postcard::to_vec(&(crc32fast::hash(list.as_bytes()), NodeId(from), NodeId(to), message)).unwrap()

@@ -62,6 +62,7 @@ pub enum Stage {
 /// Separate the purposes for which ids are hashed.
 const WAL: u64 = 0x0077_616c;
 const CLUSTER: u64 = 0x0063_6c75_7374_6572;
+const UPGRADED: u64 = 0x7570_6772_6164_6564;
 
 impl WalId {
     /// The id of every WAL that was begun without an identity, as in releases before 0.2.
@@ -80,6 +81,12 @@ impl ClusterId {
             hash = hash.fork(member.node.0).fork(member.wal.0);
         }
         Self(hash.draw().max(1))
+    }
+
+    /// The id of that cluster if all of them have reported that they run 0.3.
+    #[doc(hidden)]
+    pub fn of_upgraded(initial: &[Peer]) -> Self {
+        Self(Rng::new(UPGRADED).fork(Self::of(initial).0).draw().max(1))
     }
 }
 

@@ -7,6 +7,8 @@
 //! 4. Any other WAL is admitted by the first message that is addressed to it, which a membership must have named.
 //! 5. A WAL that holds a backup pledges only with WALs that hold the same one, and unasked if there are any. Rule 4 does not admit it.
 //!
+//! If all initial members report that they run 0.3, they pledge another cluster id. So their pledges record that.
+//!
 //! The protocol sends the [`Hello`]s, writes the records, and names the WALs in its memberships.
 
 use alloc::vec::Vec;
@@ -45,6 +47,9 @@ pub struct Hello {
     pub is_request: bool,
     /// What an admitted sender knows about the receiver. It only explains why the receiver waits.
     pub standing: Standing,
+    /// Whether the sender keeps a cluster version, as replicas do from 0.3 on. The message around this value encodes it.
+    #[cfg_attr(feature = "serde", serde(skip))]
+    pub is_upgraded: bool,
 }
 
 /// How a cluster regards a node that waits.
@@ -94,6 +99,8 @@ pub struct Admission {
     interval: Duration,
     /// When to send the next requests. An admitted WAL sends them only in response to misaddressed messages.
     request_at: Time,
+    /// What this node reports as [`Hello::is_upgraded`].
+    is_upgraded: bool,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -138,7 +145,19 @@ impl Admission {
             heard: Vec::new(),
             interval,
             request_at: Time::ZERO,
+            is_upgraded: false,
         }
+    }
+
+    /// Sets [`Hello::is_upgraded`] in all reports of this node.
+    pub const fn report_upgraded(&mut self) {
+        self.is_upgraded = true;
+    }
+
+    /// Whether [`report_upgraded`](Self::report_upgraded) was called.
+    #[inline]
+    pub const fn reports_upgraded(&self) -> bool {
+        self.is_upgraded
     }
 
     /// The identity, which may not be durable yet.
@@ -203,6 +222,7 @@ impl Admission {
             list: 0,
             is_request: false,
             standing: reported.max(standing),
+            is_upgraded: false,
         };
         self.on_hello(now, from, hello);
     }
@@ -270,7 +290,7 @@ impl Admission {
     /// Rule 2.
     fn pledge(&mut self, now: Time) {
         let Ok(initial) = self.initial_members(now) else { return };
-        let cluster = ClusterId::of(&initial);
+        let cluster = self.cluster_of(now, &initial);
         if self.objector(now, cluster).is_some() {
             return;
         }
@@ -278,6 +298,14 @@ impl Admission {
         self.identity.cluster = cluster;
         self.identity.initial = initial;
         self.enter(Stage::Pledged);
+    }
+
+    /// The id to pledge. A peer may have pledged the plain one before the last initial member was upgraded.
+    fn cluster_of(&self, now: Time, initial: &[Peer]) -> ClusterId {
+        let plain = ClusterId::of(initial);
+        let agrees = |hello: &Hello| hello.is_upgraded && hello.bound_to() != Some(plain);
+        let do_others_agree = self.others().all(|node| self.report_of(now, node).is_some_and(agrees));
+        if self.is_upgraded && do_others_agree { ClusterId::of_upgraded(initial) } else { plain }
     }
 
     /// A restore is the operator's request for a new cluster. But a sole initial member has no peer to ask whether it has
@@ -456,7 +484,8 @@ impl Admission {
     pub fn response(&self, standing: Standing) -> Option<Hello> {
         let Identity { own, stage, cluster, .. } = self.identity;
         let list = if self.is_admitted() { 0 } else { self.list_hash() };
-        let hello = Hello { wal: own.wal, stage, cluster, list, is_request: false, standing };
+        let is_upgraded = self.is_upgraded;
+        let hello = Hello { wal: own.wal, stage, cluster, list, is_request: false, standing, is_upgraded };
         self.is_durable().then_some(hello)
     }
 
@@ -532,7 +561,7 @@ impl Admission {
             Err(reason) => return reason,
             Ok(initial) => initial,
         };
-        if let Some(node) = self.objector(now, ClusterId::of(&initial)) {
+        if let Some(node) = self.objector(now, self.cluster_of(now, &initial)) {
             return Waiting::Interrupted { node };
         }
         Waiting::InitialMember { node: requester.unwrap_or(self.identity.own.node) }

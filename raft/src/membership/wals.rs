@@ -165,6 +165,7 @@ impl RaftNode {
 
         if self.admission.is_admitted() {
             self.check_wal(from, &hello);
+            self.note_release(now, from, &hello);
             self.name_wal(now, from, &hello);
         }
         if hello.is_request {
@@ -214,13 +215,18 @@ impl RaftNode {
     fn name_wal(&mut self, now: Time, node: NodeId, hello: &Hello) {
         let may_append = self.may_change() && !self.is_transferring();
         if may_append && self.members().is_unnamed(node) && self.admission.may_name(hello) {
+            if self.is_too_old_to_join(hello) {
+                self.ignore(node, IgnoreReason::EarlierRelease);
+                return;
+            }
+
             let named = self.members().clone().name(Peer { node, wal: hello.wal });
             self.append_members(now, named);
         }
     }
 }
 
-fn send_hello(to: NodeId, hello: Option<Hello>, out: &mut Out) {
+pub(super) fn send_hello(to: NodeId, hello: Option<Hello>, out: &mut Out) {
     if let Some(hello) = hello {
         out.send(to, Message { envelope: Envelope::ZERO, term: crate::Term(0), body: Body::Hello(hello) });
     }

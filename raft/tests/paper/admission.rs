@@ -53,7 +53,15 @@ impl Waiter {
 
     fn hello(&self, from: u64, stage: Stage, cluster: ClusterId) -> Hello {
         let wal = self.lab.wal(id(from));
-        Hello { wal, stage, cluster, list: self.list, is_request: true, standing: Standing::Unknown }
+        Hello {
+            wal,
+            stage,
+            cluster,
+            list: self.list,
+            is_request: true,
+            standing: Standing::Unknown,
+            is_upgraded: false,
+        }
     }
 
     fn receive(&mut self, from: u64, hello: Hello) {

@@ -36,6 +36,7 @@ const fn response(wal: WalId) -> Hello {
         list: 0,
         is_request: false,
         standing: Standing::Unknown,
+        is_upgraded: false,
     }
 }
 

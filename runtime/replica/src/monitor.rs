@@ -54,6 +54,9 @@ pub struct MemberProgress {
     /// Whether a process with its id reports another write-ahead log (WAL) than the one that the membership names. Its
     /// path is wrong, its disk is lost, or it runs twice.
     pub has_other_wal: bool,
+    /// Whether it has reported that it runs this release of quorate. Until the cluster
+    /// [is upgraded](crate::Replica::is_upgraded), a member must repeat that, so this is `false` while it is down.
+    pub is_upgraded: bool,
 }
 
 impl MemberRole {
@@ -120,6 +123,11 @@ impl Member {
             "1 while the member runs with another write-ahead log.",
             |progress| progress.has_other_wal.into(),
         );
+        gauge(
+            "quorate_member_upgraded",
+            "1 if the member has reported this release of quorate.",
+            |progress| progress.is_upgraded.into(),
+        );
         page
     }
 }
@@ -159,6 +167,7 @@ impl<S, Q> Protocol<S, Q> {
             last_contact: contact_at.map(|at| now.since(at)),
             is_receiving_snapshot: (gets_chunks || gets_rows) && is_responsive,
             has_other_wal: self.raft.progress().any(|peer| peer.id == id && peer.has_other_wal),
+            is_upgraded: self.raft.members_to_upgrade().all(|member| member != id),
         })
     }
 

@@ -11,7 +11,7 @@ use serde::{Serialize, de::DeserializeOwned};
 
 use crate::{
     Encoding, Unreadable,
-    encoding::{DEPTH_MAX, Unstorable, named},
+    encoding::{DEPTH_MAX, Unstorable, is_marked, named},
     envelope::{self, CommandEnvelope, Origin, VARINT_BYTES_MAX, take_varint},
 };
 
@@ -55,6 +55,11 @@ pub(crate) fn with_initial_state(entry: &[u8], state: &[u8]) -> Option<Bytes> {
 
 pub(crate) fn initial_state_of(entry: &[u8]) -> Option<&[u8]> {
     split(entry)?.initial_state
+}
+
+/// Whether an entry of either encoding has a command that 0.2.0 cannot read.
+pub(crate) fn has_marked_command(entry: &[u8]) -> bool {
+    split(entry).is_some_and(|fields| is_marked(fields.command))
 }
 
 #[inline]

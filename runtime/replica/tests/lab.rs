@@ -114,7 +114,8 @@ pub(crate) fn founded_image(id: NodeId, initial: impl IntoIterator<Item = NodeId
     }
 
     initial.sort_unstable();
-    let identity = Identity { own: peer(id), stage: Stage::Admitted, cluster: ClusterId(9), initial };
+    let cluster = ClusterId::of_upgraded(&initial);
+    let identity = Identity { own: peer(id), stage: Stage::Admitted, cluster, initial };
     Image { identity: Some(identity), ..Image::default() }
 }
 

@@ -65,7 +65,8 @@ pub struct Description {
 /// counts, because the release has another encoding for those.
 pub fn check(settings: &Settings, bytes: &[u8]) -> Option<&'static str> {
     let protocol = settings.protocol;
-    let description = current::describe(protocol, bytes);
+    let mut description = current::describe(protocol, bytes);
+    description.body = description.body.replace(", is_upgraded: false", ""); // the release's `Hello` lacks this field
     let by_release = released::describe(protocol, bytes);
 
     // The release lacks this kind. It must see the response to a batch that it has not forwarded.

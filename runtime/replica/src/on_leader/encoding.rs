@@ -9,7 +9,7 @@ use thiserror::Error;
 use crate::{
     Encoding, Unreadable,
     applier::without_panic,
-    encoding::{DEPTH_MAX, named},
+    encoding::{DEPTH_MAX, NOT_UPGRADED, is_marked, named},
     misread::is_misread,
 };
 
@@ -42,14 +42,21 @@ pub enum RecordError {
     },
 }
 
-/// Appends a record with names to `bytes`, unless it cannot be read back. The error is the cause.
+/// Appends a record with names to `bytes`, unless a member cannot read it back. The error is the cause.
 pub(super) fn encode_with_names<R: Serialize + DeserializeOwned>(
     record: &R,
+    is_upgraded: bool,
     bytes: Vec<u8>,
 ) -> Result<Vec<u8>, &'static str> {
+    let start = bytes.len();
     let encoded =
         without_panic(|| named::encode(record, DEPTH_MAX, bytes)).map_err(|_| "its serde code panics")?;
-    encoded.map_err(|why| why.cause)
+    let encoded = encoded.map_err(|why| why.cause)?;
+
+    if !is_upgraded && is_marked(&encoded[start..]) {
+        return Err(NOT_UPGRADED);
+    }
+    Ok(encoded)
 }
 
 /// Decodes a record with names, unless its type would drop or change a part of it.

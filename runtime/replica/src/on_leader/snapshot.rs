@@ -27,11 +27,12 @@ const NOT_ABSORBED: &str = "the state machine's `absorb` rejects a record of its
 pub(super) fn write<M: Durable<Record: Serialize + DeserializeOwned>>(
     machine: &M,
     applied: &Applied<M::Image>,
+    is_upgraded: bool,
     chunk_bytes_max: usize,
 ) -> Result<Vec<Bytes>, &'static str> {
     let fence = encode(&(applied.instance, applied.records)).ok_or(USUAL_CAUSES)?;
     let mut bytes = match applied.encoding {
-        Encoding::Names => write_with_names(machine, [&NAMES, &fence[..]].concat())?,
+        Encoding::Names => write_with_names(machine, is_upgraded, [&NAMES, &fence[..]].concat())?,
         Encoding::Positions => write_by_position(machine, fence.to_vec()).ok_or(USUAL_CAUSES)?,
     };
 
@@ -43,11 +44,12 @@ pub(super) fn write<M: Durable<Record: Serialize + DeserializeOwned>>(
 
 fn write_with_names<M: Durable<Record: Serialize + DeserializeOwned>>(
     machine: &M,
+    is_upgraded: bool,
     mut bytes: Vec<u8>,
 ) -> Result<Vec<u8>, &'static str> {
     let mut replayed = M::Image::default();
     let mut append = |record: M::Record| {
-        let encoded = encode_with_names(&record, Vec::with_capacity(USUAL_BYTES))?;
+        let encoded = encode_with_names(&record, is_upgraded, Vec::with_capacity(USUAL_BYTES))?;
         // The original may have fields that serde skips.
         let read = decode_own(&encoded).map_err(|_| NOT_ABSORBED)?;
         M::absorb(&mut replayed, read).map_err(|_| NOT_ABSORBED)?;

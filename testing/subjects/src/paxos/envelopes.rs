@@ -15,6 +15,7 @@ pub(crate) const SAMPLE_HELLO: Hello = Hello {
     list: 5,
     is_request: true,
     standing: Standing::OtherWal,
+    is_upgraded: false,
 };
 
 pub(crate) fn sample_identity() -> Identity {
@@ -51,5 +52,6 @@ pub(crate) fn random_hello(g: &mut Gen, envelope: Envelope) -> Hello {
         list: u64::arbitrary(g),
         is_request: bool::arbitrary(g),
         standing: *g.choose(&[Standing::Unknown, Standing::OtherWal, Standing::LostMajority]).expect("three"),
+        is_upgraded: false,
     }
 }

@@ -130,6 +130,7 @@ pub fn hello(g: &mut Gen, scene: Scene) -> Message {
         list: u64::arbitrary(g),
         is_request: bool::arbitrary(g),
         standing: *g.choose(&[Standing::Unknown, Standing::OtherWal, Standing::LostMajority]).expect("three"),
+        is_upgraded: false,
     };
     Message { envelope: Envelope::ZERO, term: scene.term(g), body: Body::Hello(hello) }
 }

@@ -20,6 +20,7 @@ const HELLO: Hello = Hello {
     list: 5,
     is_request: true,
     standing: Standing::OtherWal,
+    is_upgraded: false,
 };
 
 pub fn messages() -> impl Iterator<Item = (&'static str, Message)> {

@@ -68,7 +68,8 @@ impl<S: PersistentStateMachine, Q: Query<S>> Applier<S, Q> {
 
     fn take_snapshot(&mut self, stream: u64) -> Result<(), Unreadable> {
         let backlog = (self.new_spool)()?;
-        let snapshot = Source::new(self.database.state(), self.database.catalog())?;
+        let snapshot =
+            Source::new(self.database.state(), self.database.catalog(), self.database.is_upgraded)?;
         self.outgoing.insert(stream, Outgoing::Whole { snapshot, backlog, backlog_bytes: 0 });
         Ok(())
     }
