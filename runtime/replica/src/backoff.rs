@@ -17,7 +17,10 @@ const GROWTH_MAX: u32 = 64;
 
 /// When to take the next snapshot after one has failed.
 #[derive(Clone, Debug, Default)]
-pub struct Backoff(Option<Box<Failed>>);
+pub struct Backoff {
+    failed: Option<Box<Failed>>,
+    was_upgraded: bool,
+}
 
 #[derive(Clone, Debug)]
 struct Failed {
@@ -32,20 +35,20 @@ impl Backoff {
     /// Why the latest snapshot has failed, if it has.
     #[inline]
     pub fn error(&self) -> Option<&Unreadable> {
-        self.0.as_ref().map(|failed| &failed.why)
+        self.failed.as_ref().map(|failed| &failed.why)
     }
 
     /// When to call [`on_wake`](Self::on_wake).
     #[inline]
     pub fn deadline(&self) -> Option<Time> {
-        self.0.as_ref()?.retry_at
+        self.failed.as_ref()?.retry_at
     }
 
     /// Whether to take a snapshot now. After a failure, one is taken even if none `is_due`, so that the error ends with
     /// its cause. A log that has just become full does not wait, because the value may be gone.
     #[inline]
     pub fn wants_snapshot(&self, is_due: bool, is_log_full: bool) -> bool {
-        match &self.0 {
+        match &self.failed {
             Some(failed) => failed.retry_at.is_none() || (is_log_full && !failed.was_log_full),
             None => is_due,
         }
@@ -54,30 +57,36 @@ impl Backoff {
     /// Begins a pause.
     #[cold]
     pub fn on_failure(&mut self, now: Time, why: Unreadable, is_log_full: bool, first_pause: Duration) {
-        let doubled = self.0.as_ref().map_or(Duration::ZERO, |failed| failed.pause.saturating_mul(2));
+        let doubled = self.failed.as_ref().map_or(Duration::ZERO, |failed| failed.pause.saturating_mul(2));
         let pause = doubled.clamp(first_pause, first_pause.saturating_mul(GROWTH_MAX));
-        self.0 =
+        self.failed =
             Some(Box::new(Failed { why, pause, retry_at: Some(now + pause), was_log_full: is_log_full }));
     }
 
     /// Ends a pause that is over, and returns whether there was one.
     #[inline]
     pub fn on_wake(&mut self, now: Time) -> bool {
-        let Some(failed) = &mut self.0 else { return false };
+        let Some(failed) = &mut self.failed else { return false };
         failed.retry_at.take_if(|at| *at <= now).is_some()
     }
 
-    /// Ends the pause, because the cause may be gone. The next pause is the shortest again.
-    pub fn skip_pause(&mut self) {
-        if let Some(failed) = &mut self.0 {
+    /// Ends the pause when the cluster has been upgraded, because it can then store more values. Call it before each
+    /// [`wants_snapshot`](Self::wants_snapshot).
+    #[inline]
+    pub fn follow_version(&mut self, is_upgraded: bool) {
+        if is_upgraded
+            && !self.was_upgraded
+            && let Some(failed) = &mut self.failed
+        {
             failed.pause = Duration::ZERO;
             failed.retry_at = None;
         }
+        self.was_upgraded = is_upgraded;
     }
 
     /// The state was stored, or was replaced by a snapshot.
     pub fn clear(&mut self) {
-        self.0 = None;
+        self.failed = None;
     }
 }
 
@@ -99,12 +108,6 @@ impl<S, Q> Protocol<S, Q> {
 }
 
 impl<S: Replicated, Q: Query<S::State>> Protocol<S, Q> {
-    /// Takes a failed snapshot again without a pause, because the cause may be gone.
-    pub(crate) fn retry_snapshot(&mut self) {
-        self.snapshots.backoff.skip_pause();
-        self.write_snapshot_if_due();
-    }
-
     /// The state at this progress cannot be stored. Callers that asked later get an attempt of their own.
     #[cold]
     pub(crate) fn on_unstorable(

@@ -41,21 +41,23 @@ impl ValuePath {
         Self { length: u8::try_from(path.len()).unwrap_or(0), bytes }
     }
 
-    /// Searches a value that this encoding has rejected. That takes several passes over it.
+    /// Searches a value that this encoding has rejected. Unless it `may_mark` the value, a part that needs a mark is faulty too.
+    /// That takes several passes over it.
     #[cold]
     #[cfg(feature = "std")]
     pub(crate) fn find<T: Serialize + DeserializeOwned>(
         encoding: Encoding,
+        may_mark: bool,
         depth_max: usize,
         value: &T,
     ) -> Self {
-        let path = crate::applier::without_panic(|| search::find(encoding, depth_max, value));
+        let path = crate::applier::without_panic(|| search::find(encoding, may_mark, depth_max, value));
         Self::new(&path.unwrap_or_default())
     }
 
     /// The search needs `std`.
     #[cfg(not(feature = "std"))]
-    pub(crate) fn find<T: Serialize + DeserializeOwned>(_: Encoding, _: usize, _: &T) -> Self {
+    pub(crate) fn find<T: Serialize + DeserializeOwned>(_: Encoding, _: bool, _: usize, _: &T) -> Self {
         Self::default()
     }
 

@@ -19,6 +19,7 @@ type Name = &'static str;
 
 pub(super) fn find<T: Serialize + DeserializeOwned>(
     encoding: Encoding,
+    may_mark: bool,
     depth_max: usize,
     value: &T,
 ) -> String {
@@ -27,7 +28,7 @@ pub(super) fn find<T: Serialize + DeserializeOwned>(
     }
 
     let read = match encoding {
-        Encoding::Names => named::round_trip(value),
+        Encoding::Names => named::round_trip(value, may_mark),
         Encoding::Positions => {
             let bytes = postcard::to_vec(value).unwrap_or_default();
             encoding.decode(&bytes).map_err(|_| String::new())
