@@ -46,7 +46,7 @@ fn without_sign<'de, D: Deserializer<'de>>(from: D) -> Result<String, D::Error> 
 }
 
 /// What a program with the type `New` restores from a snapshot of this value.
-fn restored<New: Default + Serialize + DeserializeOwned>(
+pub(crate) fn restored<New: Default + Serialize + DeserializeOwned>(
     old: impl Serialize + DeserializeOwned,
 ) -> Result<New, String> {
     let parts = write_state(&mut Register(old), 16).unwrap();
@@ -56,7 +56,7 @@ fn restored<New: Default + Serialize + DeserializeOwned>(
 }
 
 #[track_caller]
-fn assert_names<T>(result: Result<T, String>, what: &str) {
+pub(crate) fn assert_names<T>(result: Result<T, String>, what: &str) {
     let why = result.err().expect("the value was read");
     assert!(why.contains(what), "{why}");
 }
@@ -119,7 +119,7 @@ fn cause_of_rejection<T: Default + Serialize + DeserializeOwned>(command: T) -> 
 
 #[test]
 pub(crate) fn a_command_that_would_be_read_as_another_is_rejected() {
-    assert!(cause_of_rejection(Some(None::<u8>)).contains("another value"));
+    assert!(cause_of_rejection(Amount("-1".into())).contains("another value"));
 }
 
 #[test]

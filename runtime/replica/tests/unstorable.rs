@@ -224,6 +224,8 @@ fn the_path_leads_to_a_value_that_is_rejected_changed_or_too_deep() {
     assert_eq!(path_of(Shape::Wrapped(Some(lossy(1)))).as_str(), "Wrapped.lost");
     assert_eq!(path_of(Shape::Fields { first: 0, second: (0, lossy(1)) }).as_str(), "Fields.second[1].lost");
 
+    assert_eq!(path_of((Some(None::<u8>), lossy(1))).as_str(), "[1].lost");
+
     let table: HashMap<_, _> = (0..100).map(|key| (key, vec![lossy(0), lossy((key == 42).into())])).collect();
     assert_eq!(path_of(table).as_str(), "42[1].lost");
 
