@@ -170,8 +170,12 @@ pub(crate) fn a_log_that_fills_after_the_removal_does_not_wait_for_the_backoff()
     }
     lab.run(20 * SECOND);
 
-    let failures = (0..200).filter(|_| label(&mut lab, leader, "colour").is_err()).count();
-    assert!(failures < 50, "{failures}");
+    let mut failures = 0;
+    for _ in 0..100 {
+        failures += usize::from(label(&mut lab, leader, "colour").is_err());
+        lab.run(SECOND / 100);
+    }
+    assert_eq!(failures, 1, "only the write that finds the log full fails");
     assert_eq!(lab.node(leader).unwrap().snapshot_error(), None);
 }
 

@@ -99,23 +99,28 @@ pub(crate) fn a_shard_moves_and_a_backup_names_the_value_until_a_write_removes_i
     assert_eq!(cluster.broken, [""; 0]);
 }
 
-/// In some runs, the value is in the log but not yet in the state when the new shard asks for its keys.
 #[test]
 pub(crate) fn a_split_waits_until_the_value_is_removed() {
-    for millis in 0..25 {
-        let mut cluster = start(3);
-        let split = cluster.submit(1, Command::split::<Users>(&5));
-        cluster.run_millis(millis);
-        cluster.call(1, label(7, "name", 0)).unwrap();
-        cluster.result(split).unwrap();
+    let mut cluster = start(3);
+    let leader = cluster.status(1).parts[0].leader.unwrap();
+    cluster.call(1, Command::split::<Users>(&5)).unwrap();
 
-        cluster.run_millis(3_000);
-        println!("{millis} {:?} {}", [1, 2, 3].map(|id| path_on(&cluster, id)), cluster.status(1).is_settled);
-        cluster.call(1, label(7, "colour", 0)).unwrap();
-        cluster.settle(1);
-        assert_eq!(cluster.status(1).parts.len(), 2);
-        assert_eq!(cluster.broken, [""; 0]);
-    }
+    // The value is in the log, but not yet in the state, when the new shard asks for its keys.
+    cluster.lab.lose(|_, _, message| format!("{message:?}").contains("Group { group: 1,"));
+    let write = cluster.submit(leader, label(7, "name", 0));
+    cluster.run_millis(800);
+    assert_eq!(path_on(&cluster, leader).as_deref(), Some("7"));
+    assert!(cluster.node(leader).state::<Users>(1).unwrap().0.is_empty());
+
+    cluster.lab.lose(|_, _, _| false);
+    cluster.result(write).unwrap();
+    cluster.run_millis(3_000);
+    assert!(!cluster.status(1).is_settled);
+
+    cluster.call(1, label(7, "colour", 0)).unwrap();
+    cluster.settle(1);
+    assert_eq!(cluster.status(1).parts.len(), 2);
+    assert_eq!(cluster.broken, [""; 0]);
 }
 
 #[test]

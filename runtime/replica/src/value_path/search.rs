@@ -4,7 +4,7 @@
 //! digest the value that was read back lacks. So it needs memory only for the children of one value.
 
 use alloc::{format, string::String, vec::Vec};
-use core::fmt::Display;
+use core::fmt::{Display, Write as _};
 
 use quorate_machine::stored_value::{DigestError, digest, hash};
 use serde::{Serialize, Serializer, de::DeserializeOwned, ser};
@@ -145,7 +145,7 @@ impl Walk<'_> {
         let step = self.position;
         self.position += 1;
         if self.follows(step) {
-            self.level.path += &format!("[{step}]");
+            let _ = write!(self.level.path, "[{step}]"); // writing to a string cannot fail
         }
         self.child(step, 0, value)
     }
