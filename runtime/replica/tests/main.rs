@@ -59,4 +59,5 @@ mod sessions;
 mod sim;
 mod snapshots;
 mod transports;
+mod unstorable;
 mod versions;

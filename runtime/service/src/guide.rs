@@ -11,6 +11,7 @@
 pub mod database {}
 
 /// [No leader, or a lagging follower]: crate::guide::operating#no-leader-or-a-lagging-follower
+/// [Values that cannot be stored]: crate::guide::upgrading#values-that-cannot-be-stored
 #[doc = include_str!("../docs/operating/metrics.md")]
 pub mod metrics {}
 

@@ -7,9 +7,9 @@ use serde::{Serialize, de::DeserializeOwned};
 use thiserror::Error;
 
 use crate::{
-    Encoding, Unreadable,
+    Encoding, Unreadable, ValuePath,
     applier::without_panic,
-    encoding::{DEPTH_MAX, named},
+    encoding::{DEPTH_MAX, NOT_UPGRADED, is_marked, named},
     misread::is_misread,
 };
 
@@ -31,10 +31,13 @@ pub enum RecordError {
     /// A checkpoint has the record, so log compaction was postponed. There, a record must also be accepted by `absorb`.
     /// By position, it must have at least one byte, and be decoded from exactly its own bytes when others follow.
     #[error(
-        "the log was not compacted, because a record of the type {type_name} cannot be read back: {cause}"
+        "the log was not compacted, because {} in a record of the type {type_name} cannot be read back: {cause}",
+        .path.phrase()
     )]
     #[non_exhaustive]
     InCheckpoint {
+        /// Where the value is in the record.
+        path: ValuePath,
         /// The name of the record's type.
         type_name: &'static str,
         /// The likely cause.
@@ -42,14 +45,21 @@ pub enum RecordError {
     },
 }
 
-/// Appends a record with names to `bytes`, unless it cannot be read back. The error is the cause.
+/// Appends a record with names to `bytes`, unless a member cannot read it back. The error is the cause.
 pub(super) fn encode_with_names<R: Serialize + DeserializeOwned>(
     record: &R,
+    is_upgraded: bool,
     bytes: Vec<u8>,
 ) -> Result<Vec<u8>, &'static str> {
+    let start = bytes.len();
     let encoded =
         without_panic(|| named::encode(record, DEPTH_MAX, bytes)).map_err(|_| "its serde code panics")?;
-    encoded.map_err(|why| why.cause)
+    let encoded = encoded.map_err(|why| why.cause)?;
+
+    if !is_upgraded && is_marked(&encoded[start..]) {
+        return Err(NOT_UPGRADED);
+    }
+    Ok(encoded)
 }
 
 /// Decodes a record with names, unless its type would drop or change a part of it.

@@ -12,8 +12,11 @@ use super::{
     instance::Applied,
 };
 use crate::{
-    Encoding, Unreadable,
-    encoding::named::{USUAL_BYTES, decode_own},
+    Encoding, Unreadable, ValuePath,
+    encoding::{
+        DEPTH_MAX,
+        named::{USUAL_BYTES, decode_own},
+    },
     misread::USUAL_CAUSES,
     named_envelope::other_type,
 };
@@ -27,11 +30,12 @@ const NOT_ABSORBED: &str = "the state machine's `absorb` rejects a record of its
 pub(super) fn write<M: Durable<Record: Serialize + DeserializeOwned>>(
     machine: &M,
     applied: &Applied<M::Image>,
+    is_upgraded: bool,
     chunk_bytes_max: usize,
 ) -> Result<Vec<Bytes>, &'static str> {
     let fence = encode(&(applied.instance, applied.records)).ok_or(USUAL_CAUSES)?;
     let mut bytes = match applied.encoding {
-        Encoding::Names => write_with_names(machine, [&NAMES, &fence[..]].concat())?,
+        Encoding::Names => write_with_names(machine, is_upgraded, [&NAMES, &fence[..]].concat())?,
         Encoding::Positions => write_by_position(machine, fence.to_vec()).ok_or(USUAL_CAUSES)?,
     };
 
@@ -41,13 +45,31 @@ pub(super) fn write<M: Durable<Record: Serialize + DeserializeOwned>>(
     Ok(chunks.collect())
 }
 
+/// Searches the checkpoint that [`write`] has rejected.
+#[cold]
+pub(super) fn find_unstorable<M: Durable<Record: Serialize + DeserializeOwned>>(
+    machine: &M,
+    encoding: Encoding,
+    is_upgraded: bool,
+) -> ValuePath {
+    let mut path = None;
+    machine.checkpoint(&mut |record| {
+        let check = || encoding.check_version(&encoding.encode(&record)?, is_upgraded);
+        if path.is_none() && check().is_err() {
+            path = Some(ValuePath::find(encoding, is_upgraded, DEPTH_MAX, &record));
+        }
+    });
+    path.unwrap_or_default()
+}
+
 fn write_with_names<M: Durable<Record: Serialize + DeserializeOwned>>(
     machine: &M,
+    is_upgraded: bool,
     mut bytes: Vec<u8>,
 ) -> Result<Vec<u8>, &'static str> {
     let mut replayed = M::Image::default();
     let mut append = |record: M::Record| {
-        let encoded = encode_with_names(&record, Vec::with_capacity(USUAL_BYTES))?;
+        let encoded = encode_with_names(&record, is_upgraded, Vec::with_capacity(USUAL_BYTES))?;
         // The original may have fields that serde skips.
         let read = decode_own(&encoded).map_err(|_| NOT_ABSORBED)?;
         M::absorb(&mut replayed, read).map_err(|_| NOT_ABSORBED)?;
