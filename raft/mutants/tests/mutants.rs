@@ -16,6 +16,7 @@ mod links;
 #[path = "../../tests"]
 mod tests {
     pub(crate) mod backups;
+    pub(crate) mod cluster_version;
     pub(crate) mod departures;
     pub(crate) mod disk;
     pub(crate) mod first_start;

@@ -49,10 +49,12 @@ impl RaftNode {
     /// Like [`is_upgraded`](Self::is_upgraded), for a caller that can wait until the node knows.
     #[doc(hidden)]
     pub fn cluster_version(&self) -> ClusterVersion {
-        let is_joining = !self.members().contains(self.admission.own()) && !self.knows_own_removal();
         if self.is_upgraded() {
-            ClusterVersion::Upgraded
-        } else if is_joining || self.members().at() > self.committed {
+            return ClusterVersion::Upgraded;
+        }
+
+        let is_joining = !self.members().contains(self.admission.own()) && !self.knows_own_removal();
+        if is_joining || self.members().at() > self.committed {
             ClusterVersion::Unknown
         } else {
             ClusterVersion::Previous
@@ -64,7 +66,7 @@ impl RaftNode {
     pub fn members_to_upgrade(&self) -> impl Iterator<Item = NodeId> {
         let peers = self.leading().into_iter().flat_map(|leading| &leading.peers);
         let is_unreported = |node: NodeId, until: Time| {
-            if self.members().is_upgraded {
+            if !self.awaits_releases() {
                 return self.members().is_unnamed(node);
             }
             node != self.config.id && until <= self.clock.latest()
@@ -96,9 +98,11 @@ impl RaftNode {
         }
     }
 
-    /// Rule 3, on a leader that may change the membership.
+    /// Rule 3. It does not wait for the end of a membership change, because a joining node may need a snapshot that only an
+    /// upgraded cluster can write.
+    #[inline]
     pub(super) fn raise_cluster_version(&mut self, now: Time) {
-        if !self.awaits_releases() || self.members_to_upgrade().next().is_some() {
+        if !self.awaits_releases() || !self.may_change() || self.members_to_upgrade().next().is_some() {
             return;
         }
 

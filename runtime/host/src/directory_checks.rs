@@ -28,7 +28,7 @@ use self::leftover::History;
 pub use self::wal::Wal;
 pub(crate) use self::{files::Files, marks::Marks, trust::Trust};
 use crate::{
-    FolderError, NodeVersion,
+    FolderError,
     cluster::Cluster,
     peer_folders::{FolderIds, PeerFolders, Verdict},
     stored::Stamps,
@@ -119,7 +119,7 @@ impl DirectoryChecks {
     }
 
     /// The notice for a peer, without a clock and a protocol. `members` are the other nodes that this one knows.
-    pub(crate) fn notice_to(&self, peer: NodeId, members: Members, version: NodeVersion) -> Notice {
+    pub(crate) fn notice_to(&self, peer: NodeId, members: Members, version: u32) -> Notice {
         let stamps = self.lock().stamps.clone();
         Notice {
             folder: self.folders.own(),

@@ -17,6 +17,7 @@ mod baseline;
 mod behind;
 mod cluster;
 mod cluster_encoding;
+mod cluster_version;
 mod databases;
 mod endurance;
 mod envelope;

@@ -19,24 +19,24 @@ const IDS: [NodeId; 3] = [NodeId(1), NodeId(2), NodeId(3)];
 const SECOND: Duration = Duration::from_secs(1);
 
 /// A node that compacts after each record.
-fn config<M: Durable>(id: NodeId, voters: &[NodeId], machine: M::Config) -> Config<M> {
+pub(crate) fn config<M: Durable>(id: NodeId, voters: &[NodeId], machine: M::Config) -> Config<M> {
     let raft = quorate_raft::Config::new(id, Voters::majority(voters.iter().copied()).unwrap());
     Config { raft, machine, tag_of: |_| None, records_max: 1 }
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
-enum Reason {
+pub(crate) enum Reason {
     Done,
     Failed,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
-struct Details {
+pub(crate) struct Details {
     amount: u64,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
-enum Record {
+pub(crate) enum Record {
     Plain,
     Table(HashMap<u32, Reason>),
     Ratio(f64),
@@ -64,7 +64,7 @@ enum Record {
 }
 
 /// Writes each command as a record, and emits an event when it is durable.
-struct Writer {
+pub(crate) struct Writer {
     /// The only record of its checkpoints.
     checkpoint: Record,
 }
@@ -110,10 +110,10 @@ impl Durable for Writer {
     }
 }
 
-type WriterLab = Lab<OnLeader<Writer>>;
+pub(crate) type WriterLab = Lab<OnLeader<Writer>>;
 
 /// Waits for an instance, and returns its node.
-fn await_instance(lab: &mut WriterLab) -> NodeId {
+pub(crate) fn await_instance(lab: &mut WriterLab) -> NodeId {
     match lab.next_event(10 * SECOND) {
         Some((leader, Event::Runs(true))) => leader,
         other => panic!("the cluster does not start: {other:?}"),
@@ -121,13 +121,13 @@ fn await_instance(lab: &mut WriterLab) -> NodeId {
 }
 
 #[derive(Debug, PartialEq, Eq)]
-enum Fate {
+pub(crate) enum Fate {
     Durable,
     InstanceRestarted,
     Pending,
 }
 
-fn write(lab: &mut WriterLab, leader: NodeId, record: Record) -> Fate {
+pub(crate) fn write(lab: &mut WriterLab, leader: NodeId, record: Record) -> Fate {
     lab.submit(leader, Command::Machine(record));
     lab.run(SECOND);
 

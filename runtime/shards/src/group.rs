@@ -109,6 +109,8 @@ impl Group {
         let member = Member::from_raft(raft.status().id);
         let encoding = if id == DIRECTORY { Encoding::Positions } else { encoding };
         let empty = if id == DIRECTORY { state::empty::<Directory> } else { view.config.empty };
+        let mut replicated = Box::new(ReplicatedState::new(empty(encoding)));
+        replicated.set_upgraded(view.is_upgraded());
         let mut clock = Clock::new(now);
 
         // The preferred leader times out first, but not after a restart: in a crash loop, it would win every
@@ -122,7 +124,7 @@ impl Group {
             member,
             founders,
             raft: Box::new(raft),
-            replicated: Box::new(ReplicatedState::new(empty(encoding))),
+            replicated,
             encoding,
             applied: Index::ZERO,
             log_bytes: 0,

@@ -85,6 +85,8 @@ pub(crate) struct ReplicatedState {
     pub(crate) target: Target,
     /// The durable state of two-phase commit.
     pub(crate) commits: commit::Image,
+    /// What this node knows of the cluster version. It decides only whether a reply or a snapshot can be stored.
+    is_upgraded: bool,
 }
 
 /// The latest [`Entry::Move`].
@@ -124,7 +126,13 @@ impl ReplicatedState {
             range: Range::default(),
             target: Target::default(),
             commits: commit::Image::default(),
+            is_upgraded: true,
         }
+    }
+
+    pub(crate) fn set_upgraded(&mut self, is_upgraded: bool) {
+        self.is_upgraded = is_upgraded;
+        self.state.set_upgraded(is_upgraded);
     }
 
     /// Whether the shard has seen no call, and has no data from a split or a backup.
@@ -291,6 +299,8 @@ impl ReplicatedState {
     }
 
     pub(crate) fn snapshot(&mut self) -> Result<Bytes, Unreadable> {
+        self.check_outgoing()?;
+
         let commit::Image { starts, committed, held, ended, forgotten, .. } = self.commits.clone();
         let held =
             held.into_iter().map(|(txn, Branch { share, others })| (txn, StoredHeld { share, others }));

@@ -164,6 +164,12 @@ pub(crate) fn a_cluster_with_the_id_zero_splits_and_moves_without_wal_ids() {
 
     cluster.settle(1);
     assert_eq!(cluster.status(1).encoding, Some(Encoding::Positions));
+
+    // Only the directory has asked the nodes, for their releases.
+    cluster.run_millis(2_000);
+    assert!(cluster.status(1).is_upgraded);
+    has_new_message.set(false);
+
     cluster.write(1, 200, 5).unwrap();
     split(&mut cluster, 100);
     cluster.call(1, Command::remove(NodeId(2))).unwrap();

@@ -6,6 +6,7 @@ mod bank;
 mod baseline;
 mod calls;
 mod cluster;
+mod cluster_version;
 mod damaged;
 mod encoding;
 mod extreme_settings;

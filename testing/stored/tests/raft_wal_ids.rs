@@ -108,3 +108,14 @@ fn followers_keep_their_stored_promises() {
     lab.run(WAIT);
     assert_eq!(state_after(&mut lab, NODES[0], "second"), "firstsecond");
 }
+
+/// These nodes do not report their release, so only their disks can say that the cluster is upgraded.
+#[test]
+fn an_upgraded_cluster_stays_upgraded() {
+    for (file, state) in [("pledged", "today"), ("recorded", "firsttoday")] {
+        let mut lab = from_checkpoints::<RaftNode>(&format!("9feebb47/raft-version-{file}.records"));
+        start(&mut lab, &NODES[..3], &NODES[..3]);
+        assert_eq!(state_after(&mut lab, NODES[0], "today"), state);
+        assert!(NODES[..3].iter().all(|id| lab.node(*id).unwrap().is_upgraded()), "{file}");
+    }
+}

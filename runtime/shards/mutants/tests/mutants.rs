@@ -11,6 +11,7 @@ mod tests {
     pub(crate) mod backup;
     pub(crate) mod bank;
     pub(crate) mod cluster;
+    pub(crate) mod cluster_version;
     pub(crate) mod damaged;
     pub(crate) mod encoding;
     pub(crate) mod founding;

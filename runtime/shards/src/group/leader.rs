@@ -151,6 +151,9 @@ impl Group {
         if self.replicated.range.has(&fetch.at) {
             return self.cut_or_reserve(fetch, out);
         }
+        if self.replicated.check_outgoing().is_err() {
+            return Ok(());
+        }
 
         if let Some(piece) = self.replicated.range.piece(&fetch, self.view.config.settings.piece_bytes) {
             out.emit(Event::Request(fetch.new, Request::Load(piece)));

@@ -112,6 +112,8 @@ impl Group {
             && self.replicated.locks.is_empty()
             && self.applied == self.raft.status().last.index
             && self.raft.are_members_settled()
+            // Until then, the directory's leader asks the nodes for their releases.
+            && (self.id != DIRECTORY || self.raft.is_upgraded())
             && !self.raft.status().is_transferring
             && self.are_all_caught_up()
             && self.raft.members().voters().has_quorum(|id| self.view.reaches(Member::from_raft(id).node))
@@ -147,6 +149,7 @@ impl Group {
 
     /// Stores a new view of the cluster, and wakes the replica if that requires an election or other work.
     pub(super) fn on_view(&mut self, view: Arc<View>) {
+        self.replicated.set_upgraded(view.is_upgraded());
         self.view = view;
         if !self.is_quiescent() {
             return;

@@ -9,6 +9,7 @@ use std::{
 };
 
 use quorate_machine::{NodeId, OutboxOf, Rng, Tag, Time, pacer::Sent};
+use quorate_raft::ClusterVersion;
 
 use super::{
     Event, Node, Reply,
@@ -174,6 +175,16 @@ impl Calls {
                 waiting.due_at = waiting.expires_at;
                 self.timers.add(waiting.due_at, number);
                 continue;
+            }
+
+            if request.is_some()
+                && let Err(error) = waiting.form.check_version(&waiting.call, view.is_upgraded())
+            {
+                if view.version == ClusterVersion::Previous {
+                    self.remove(now, number)?.give_up(error, out);
+                    continue;
+                }
+                request = None;
             }
 
             // A transaction that cannot commit would only lock keys in its other shards.

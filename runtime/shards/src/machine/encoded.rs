@@ -46,6 +46,16 @@ impl Form {
         *self = Self::of(wanted);
         Ok(())
     }
+
+    /// Checks that every node can read the changes of a call.
+    pub(super) fn check_version(&self, call: &Call, is_upgraded: bool) -> Result<(), Error> {
+        let Call::Write(changes) = call else { return Ok(()) };
+        for change in changes {
+            let checked = self.encoding.check_version(&change.encoded, is_upgraded);
+            checked.map_err(|why| Error::Invalid(why.to_string()))?;
+        }
+        Ok(())
+    }
 }
 
 /// Encodes a call in the likelier encoding, or else in the other one.

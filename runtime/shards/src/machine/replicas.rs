@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use quorate_machine::{Durable as _, NodeId, OutboxOf, Seed};
-use quorate_raft::{Builder, identity::ClusterId};
+use quorate_raft::{Builder, ClusterVersion, identity::ClusterId};
 use quorate_replica::Encoding;
 
 use super::{
@@ -20,6 +20,10 @@ use crate::{
 impl Node {
     /// If the directory's replica has a new table, adopts it, and creates and deletes replicas accordingly.
     pub(super) fn follow_directory(&mut self, out: &mut OutboxOf<Self>) {
+        if self.cluster_version() != self.view.version {
+            self.update_view(Arc::clone(&self.view.table), self.view.health.clone(), out);
+        }
+
         let Some(table) = self.groups.get(&DIRECTORY).and_then(Group::table) else { return };
         if table.version <= self.view.table.version {
             return;
@@ -40,12 +44,17 @@ impl Node {
 
     /// Gives a new view to the groups that it affects.
     pub(super) fn update_view(&mut self, table: Arc<Table>, health: Health, out: &mut OutboxOf<Self>) {
-        let view = View::new(Arc::clone(&self.view.config), table, health);
+        let view = View::new(Arc::clone(&self.view.config), table, health, self.cluster_version());
         let affected = view.affected_since(&self.view).unwrap_or_else(|| self.group_ids());
         self.view = view;
         for group in affected {
             self.submit(group, group::Command::View(Arc::clone(&self.view)), out);
         }
+    }
+
+    fn cluster_version(&self) -> ClusterVersion {
+        let directory = self.groups.get(&DIRECTORY);
+        directory.map_or(ClusterVersion::Unknown, |directory| directory.raft.cluster_version())
     }
 
     pub(super) fn group_ids(&self) -> Vec<GroupId> {
@@ -104,6 +113,15 @@ impl Node {
         if self.expects_checkpoints {
             raft.expect_checkpoints();
         }
+        if group == DIRECTORY {
+            raft.keep_cluster_version();
+
+            // The shards need the version for their replay.
+            let View { config, table, health, .. } = &*self.view;
+            self.view =
+                View::new(Arc::clone(config), Arc::clone(table), health.clone(), raft.cluster_version());
+        }
+
         self.set_group(group, Group::new(group, founders, raft, self.encoding, Arc::clone(&self.view), now));
         Ok(())
     }

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use quorate_machine::NodeId;
 
 use super::Node;
-use crate::{Encoding, Key, Layout, Part, Pending, directory::Stage, group::Group};
+use crate::{Encoding, Key, Layout, Part, Pending, directory::Stage, group::Group, id::DIRECTORY};
 
 /// One node's view of its cluster. It may be stale.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -19,6 +19,12 @@ pub struct Status {
     pub nodes: Vec<u64>,
     /// The nodes that this node cannot reach.
     pub unreachable: Vec<u64>,
+    /// Whether this node knows that all nodes run this release of quorate. Until then, it stores nothing that the previous
+    /// release cannot read.
+    #[doc(alias = "cluster_version")]
+    pub is_upgraded: bool,
+    /// The nodes that have not reported this release. Only the directory's leader knows them, so this is empty on the others.
+    pub nodes_to_upgrade: Vec<u64>,
     /// All shards, ordered by id.
     pub parts: Vec<PartStatus>,
     /// Whether no node is being added or removed, and no shard has to move or split.
@@ -80,12 +86,16 @@ impl Node {
             }
         });
         let unreachable = table.nodes.keys().filter(|node| !self.view.reaches(**node));
+        let directory = self.groups.get(&DIRECTORY);
+        let to_upgrade = directory.iter().flat_map(|directory| directory.raft.members_to_upgrade());
 
         Status {
             layout: table.layout,
             encoding: table.encoding(),
             nodes: table.nodes.keys().map(|node| node.0).collect(),
             unreachable: unreachable.map(|node| node.0).collect(),
+            is_upgraded: self.view.is_upgraded(),
+            nodes_to_upgrade: to_upgrade.map(|node| node.0).collect(),
             parts: shards.collect(),
             is_settled: self.is_settled(),
             pending: self.pending(),

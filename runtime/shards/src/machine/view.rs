@@ -6,6 +6,7 @@ use std::{
 };
 
 use quorate_machine::NodeId;
+use quorate_raft::ClusterVersion;
 
 use super::Config;
 use crate::{
@@ -21,6 +22,8 @@ pub(crate) struct View {
     /// It may be outdated. After a restart it may be older than before.
     pub(crate) table: Arc<Table>,
     pub(super) health: Health,
+    /// That of the directory, whose members are all nodes.
+    pub(super) version: ClusterVersion,
     /// The preferred leaders of the shards whose first node is not healthy.
     substitutes: BTreeMap<GroupId, NodeId>,
 }
@@ -48,9 +51,14 @@ impl Health {
 }
 
 impl View {
-    pub(super) fn new(config: Arc<Config>, table: Arc<Table>, health: Health) -> Arc<Self> {
+    pub(super) fn new(
+        config: Arc<Config>,
+        table: Arc<Table>,
+        health: Health,
+        version: ClusterVersion,
+    ) -> Arc<Self> {
         let substitutes = substitutes(&table, &health);
-        Arc::new(Self { config, table, health, substitutes })
+        Arc::new(Self { config, table, health, version, substitutes })
     }
 
     /// The groups that need this view after `old`, or `None` for all. While the cluster rebalances, a shard
@@ -58,7 +66,7 @@ impl View {
     pub(super) fn affected_since(&self, old: &Self) -> Option<Vec<GroupId>> {
         let round = |view: &Self| view.table.version / EDITS_PER_BROADCAST;
         let only_shards_moved = self.table.continues_rebalancing(&old.table) && self.health == old.health;
-        if !only_shards_moved || round(self) != round(old) {
+        if !only_shards_moved || round(self) != round(old) || self.version != old.version {
             return None;
         }
 
@@ -71,6 +79,10 @@ impl View {
         }
         affected.push(DIRECTORY);
         Some(affected)
+    }
+
+    pub(crate) fn is_upgraded(&self) -> bool {
+        self.version == ClusterVersion::Upgraded
     }
 
     pub(crate) fn reaches(&self, node: NodeId) -> bool {

@@ -47,6 +47,9 @@ struct Outgoing {
     hash: u64,
     /// An encoded [`Handover`].
     bytes: Bytes,
+    /// Why it must stay on this node until the cluster is upgraded. No snapshot has it before then.
+    #[serde(skip)]
+    withheld_for: Option<Unreadable>,
 }
 
 /// A prefix of the [`Outgoing`] with this hash.
@@ -121,7 +124,7 @@ impl Range {
 
     /// The requested chunk, or the first chunk if the earlier ones came from another encoding.
     pub(crate) fn piece(&self, fetch: &Fetch, bytes_max: usize) -> Option<Piece> {
-        let Outgoing { hash, bytes: all } = self.outgoing.get(&fetch.new)?;
+        let Outgoing { hash, bytes: all, .. } = self.outgoing.get(&fetch.new)?;
         let offset = if fetch.hash == *hash { fetch.offset.min(all.len()) } else { 0 };
         let end = all.len().min(offset + bytes_max);
         Some(Piece { hash: *hash, offset, bytes: all.slice(offset..end), is_last: end == all.len() })
@@ -158,11 +161,30 @@ impl ReplicatedState {
         }
 
         if let Some(SplitTarget { new, end }) = self.range.cutting.take() {
-            let state = self.state.split_off(at)?.snapshot()?;
+            // Every replica must make the cut, whatever its node knows of the cluster version.
+            let mut right = self.state.split_off(at)?;
+            let (state, withheld_for) = match right.snapshot() {
+                Ok(state) => (state, None),
+                Err(why) => {
+                    right.set_upgraded(true);
+                    (right.snapshot()?, Some(why))
+                }
+            };
+
             let bytes = encode(&Handover { state, sessions: self.sessions.clone(), end });
-            self.range.outgoing.insert(new, Outgoing { hash: HASHING.key(&bytes).get(), bytes });
+            self.range
+                .outgoing
+                .insert(new, Outgoing { hash: HASHING.key(&bytes).get(), bytes, withheld_for });
         }
         Ok(())
+    }
+
+    /// Checks that every node can read the data that is set aside.
+    pub(crate) fn check_outgoing(&self) -> Result<(), Unreadable> {
+        match self.range.outgoing.values().find_map(|outgoing| outgoing.withheld_for.as_ref()) {
+            Some(why) if !self.is_upgraded => Err(why.clone()),
+            _ => Ok(()),
+        }
     }
 
     /// Adds a chunk to the incoming data. After the last one, the data becomes this shard's state.

@@ -20,6 +20,11 @@ pub(super) fn page(id: u64, status: &Status, failures: &Failures) -> String {
     let mut page = Sample::page([
         gauge("quorate_nodes", "Nodes in the cluster.", status.nodes.len()),
         gauge("quorate_nodes_unreachable", "Nodes that this node cannot reach.", status.unreachable.len()),
+        gauge(
+            "quorate_cluster_upgraded",
+            "1 once all nodes run this release of quorate.",
+            status.is_upgraded.into(),
+        ),
         gauge("quorate_shards", "Shards in the cluster.", status.parts.len()),
         gauge("quorate_replicas", "Replicas on this node.", replicas().count()),
         gauge(

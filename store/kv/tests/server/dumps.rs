@@ -183,5 +183,5 @@ async fn a_watched_missing_key_is_checked_in_the_log_and_the_version_says_so() {
         last.windows(START.len()).any(|bytes| bytes == START)
     };
     assert!(node.handle().inspect(move |core, _| has_missing_key(core)).await.unwrap());
-    assert_eq!(node.handle().versions().await[&NodeId(1)].application, 1);
+    assert_eq!(node.handle().versions().await[&NodeId(1)], 1);
 }
