@@ -29,7 +29,7 @@ fn save(lab: &Lab<RaftNode>, path: &str) -> Result<(), Box<dyn Error>> {
     Ok(())
 }
 
-pub fn main() -> Result<(), Box<dyn Error>> {
+fn main() -> Result<(), Box<dyn Error>> {
     let mut lab = Lab::new();
     for id in NODES {
         start(&mut lab, id, true)?;
