@@ -18,6 +18,7 @@ mod behind;
 mod changed_types;
 mod cluster;
 mod cluster_encoding;
+mod cluster_version;
 mod databases;
 mod endurance;
 mod envelope;
