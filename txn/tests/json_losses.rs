@@ -199,7 +199,7 @@ pub(crate) fn a_default_does_not_replace_a_string_of_the_same_characters() {
 }
 
 #[test]
-pub(crate) fn the_fallback_variant_may_be_renamed() {
+fn the_fallback_variant_may_be_renamed() {
     types! {
         enum Renamed { Card, #[serde(other, alias = "Unknown")] Other }
     }

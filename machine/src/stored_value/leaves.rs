@@ -21,7 +21,7 @@ pub enum Event<'a> {
     Leaf(Leaf),
     /// A hash of a scalar alone, even if it is in a key.
     Scalar(u64),
-    /// A key that is a string, with the hash that is the `name` of its leaves.
+    /// A string, with the hash that is the `name` of its leaves if it is a key or a variant.
     Name(u64, &'a str),
     /// How the type has read the node at this [position](child_position).
     Read(u64, Reading),
@@ -196,14 +196,15 @@ impl<'a> Place<'a> {
     }
 
     pub(super) fn report_string(self, text: &str) {
-        self.report_scalar(Kind::String, hash_bytes(without_sign_of_zero(text).as_bytes()));
+        let content = hash_bytes(without_sign_of_zero(text).as_bytes());
+        self.report_scalar(Kind::String, content);
+        (self.pass.observe)(Event::Name(mix(Kind::String as u64, content), text));
 
         if let Some(key) = self.key
             && self.path == 0
         {
             key.is_string.set(true);
             key.is_declared.set(key.names.contains(&text));
-            (self.pass.observe)(Event::Name(key.sum.get(), text));
         }
     }
 

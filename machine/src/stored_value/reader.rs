@@ -311,9 +311,9 @@ impl<'a, 'de, A: EnumAccess<'de>> EnumAccess<'de> for Visit<'a, A> {
         let Asked::Enum(key) = self.asked else { return Err(Error::custom("no enum was expected")) };
         let (read, content) = self.inner.variant_seed(self.place.of_key(key).wrap(seed))?;
 
-        let id = key.id(&read);
-        self.place.report(Kind::Key, id);
-        Ok((read, self.place.entry(0, key, id).wrap(content)))
+        let place = self.place.entry(0, key, key.id(&read));
+        place.report(Kind::Key, 0);
+        Ok((read, place.wrap(content)))
     }
 }
 

@@ -44,17 +44,20 @@ impl Rule {
         let mut before = self.untyped.tally(stored);
         let mut after = self.untyped.tally(&rewritten);
 
-        if let Some(untyped_loss) = before.loss_in(&after) {
-            let scalars = before.scalars;
-            before = self.typed.tally(stored);
-            after = self.typed.tally(&rewritten);
+        let mut loss = before.loss_in(&after);
+        if loss.is_some() {
+            let typed_before = self.typed.tally(stored);
+            let typed_after = self.typed.tally(&rewritten);
 
             // A type that catches an error, or a format that converts a number, hides a scalar from the reader.
-            let is_visible = before.is_whole && after.is_whole && before.scalars == scalars;
-            let loss = if is_visible { before.loss_in(&after) } else { Some(untyped_loss) };
-            if let Some(loss) = loss {
-                on_loss(&rewritten, &self.untyped.describe(stored, loss))?;
+            if typed_before.is_whole && typed_after.is_whole && typed_before.scalars == before.scalars {
+                before = typed_before;
+                after = typed_after;
+                loss = before.loss_in(&after);
             }
+        }
+        if let Some(loss) = loss {
+            on_loss(&rewritten, &self.untyped.describe(stored, loss))?;
         }
 
         // A large state has no room for a further copy.

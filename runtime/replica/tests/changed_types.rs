@@ -44,6 +44,7 @@ pub(crate) fn a_field_or_variant_may_be_renamed_with_an_alias() {
 
 #[test]
 fn a_value_that_is_read_is_still_not_changed_or_discarded() {
+    #[expect(clippy::unnecessary_wraps, reason = "serde needs a `Result`")]
     fn or_none<'de, D: Deserializer<'de>>(from: D) -> Result<Option<u8>, D::Error> {
         Ok(u8::deserialize(from).ok())
     }
@@ -65,8 +66,8 @@ fn a_value_that_is_read_is_still_not_changed_or_discarded() {
     assert_names(restored::<Lenient>(Bill { amount: String::new() }), amount);
     assert_names(restored::<Aliased<f32>>(Bill { amount: 0.1_f64 }), amount);
     assert_names(restored::<Aliased<u128>>(Bill { amount: -1 }), amount);
-    assert_names(restored::<Aliased<Fallback>>(Bill { amount: Way::Cash }), amount);
-    assert_names(restored::<Aliased<Merged>>(Bill { amount: Way::Cash }), amount);
+    assert_names(restored::<Aliased<Fallback>>(Bill { amount: Way::Cash }), "Cash");
+    assert_names(restored::<Aliased<Merged>>(Bill { amount: Way::Cash }), "Cash");
     assert_names(restored::<Aliased<u8>>(Noted { amount: 1, note: 1 }), r#"the field "note""#);
 }
 

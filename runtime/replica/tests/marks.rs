@@ -80,7 +80,7 @@ fn marks_stay_with_their_keys_and_values_in_any_order() {
     let options = [None, Some(None), Some(Some(()))];
     let entries = (0..30).map(|n| ((n, options[n % 3]), (Unit, options[n / 10])));
     assert!(is_stored_with_marks(&entries.collect::<HashMap<_, _>>()));
-    assert!(is_stored_with_marks(&BTreeMap::from(options.map(|key| (key, ())))));
+    assert!(is_stored_with_marks(&BTreeMap::from(options.map(|key| (key, None::<u8>)))));
 }
 
 #[test]
@@ -152,7 +152,7 @@ fn a_128_bit_integer_reaches_a_type_that_asks_for_any_value() {
 }
 
 #[test]
-pub(crate) fn a_changed_type_does_not_drop_a_mark() {
+fn a_changed_type_does_not_drop_a_mark() {
     values! {
         struct Renamed { #[serde(alias = "value")] new: Option<()>, added: Option<u8> }
         struct Empty {}
@@ -174,7 +174,7 @@ fn the_deepest_command_may_have_marks() {
 }
 
 #[test]
-fn malformed_marks_are_rejected() {
+pub(crate) fn malformed_marks_are_rejected() {
     let too_few = [MARKED, 0x91, 1, 0x92, 0xc0, 0xc0];
     let too_many = [MARKED, 0x92, 1, 1, 0x91, 0xc0];
     let too_deep = [MARKED, 0x91, 0xcd, 0xff, 0xff, 0x91, 0xc0];

@@ -85,7 +85,7 @@ pub(crate) fn a_type_that_would_drop_or_change_a_value_fails_with_its_field() {
     assert_names(restored::<HashMap<ParcelKey, Option<u8>>>(by_key), "would drop or change");
 
     assert_names(restored::<f32>(0.1_f64), "would drop or change a value");
-    assert_names(restored::<Speed>(MoreSpeeds::Express), "would drop or change a value");
+    assert_names(restored::<Speed>(MoreSpeeds::Express), r#"the field "Express""#);
     assert_names(restored::<HashSet<u8>>(vec![7_u8, 7]), "would drop or change a value");
 }
 

@@ -59,8 +59,15 @@ enum Record {
         #[serde(skip_deserializing)]
         text: String,
     },
-    #[expect(clippy::option_option, reason = "names cannot store `Some(None)`")]
-    Nested(Option<Option<u8>>),
+    Nested(Option<()>),
+    OneWay(OneWay),
+}
+
+/// Only positions can store it with a number, because it is written under another name.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct OneWay {
+    #[serde(rename(serialize = "written"))]
+    read: Option<u8>,
 }
 
 /// Writes each command as a record, and emits an event when it is durable.
@@ -215,7 +222,9 @@ fn unusual_records_that_can_be_read_back_are_written() {
 pub(crate) fn a_new_cluster_stores_what_positions_cannot() {
     let flat = Record::Flat { details: Details { amount: 1 } };
     let table = Record::Table((0..50).map(|key| (key, Reason::Done)).collect());
-    for record in [flat, table, Record::Note { text: None }, Record::Ratio(f64::NAN)] {
+    for record in
+        [flat, table, Record::Note { text: None }, Record::Ratio(f64::NAN), Record::Nested(Some(()))]
+    {
         let Outcome { fate, error } = write_and_restart_in(Encoding::Names, record.clone(), &record);
         assert_eq!(fate, Fate::Durable, "{record:?}");
         assert_eq!(error, None);
@@ -223,15 +232,15 @@ pub(crate) fn a_new_cluster_stores_what_positions_cannot() {
 }
 
 #[test]
-pub(crate) fn only_a_cluster_with_positions_stores_some_none() {
-    let nested = Record::Nested(Some(None));
-    assert_eq!(write_and_restart(nested.clone(), &nested).error, None);
+pub(crate) fn only_a_cluster_with_positions_stores_a_one_way_name() {
+    let one_way = Record::OneWay(OneWay { read: Some(1) });
+    assert_eq!(write_and_restart(one_way.clone(), &one_way).error, None);
 
-    let in_step = write_and_restart_in(Encoding::Names, nested.clone(), &Record::Plain);
+    let in_step = write_and_restart_in(Encoding::Names, one_way.clone(), &Record::Plain);
     assert_eq!(in_step.fate, Fate::InstanceRestarted);
-    assert!(in_step.error.unwrap().to_string().contains("Some(None)"));
+    assert!(in_step.error.unwrap().to_string().contains("another value"));
 
-    let in_checkpoint = write_and_restart_in(Encoding::Names, Record::Plain, &nested);
+    let in_checkpoint = write_and_restart_in(Encoding::Names, Record::Plain, &one_way);
     assert!(
         matches!(in_checkpoint.error, Some(RecordError::InCheckpoint { .. })),
         "{:?}",
@@ -438,6 +447,6 @@ pub(crate) fn a_cluster_with_an_id_keeps_the_encoding_of_its_first_instance() {
         [Payload::Noop, Payload::Noop, begin_on_node_1].map(|payload| Entry { term: Term(1), payload });
     let disk = Image { term: Term(1), entries: entries.into(), ..founded_image(IDS[0], [IDS[0]]) };
 
-    let lab = run_list(disk, 100, &[Some(None::<u8>)]);
-    assert_eq!(*lab.node(IDS[0]).unwrap().image(), [Some(None)]);
+    let lab = run_list(disk, 100, &[OneWay { read: Some(1) }]);
+    assert_eq!(*lab.node(IDS[0]).unwrap().image(), [OneWay { read: Some(1) }]);
 }

@@ -105,7 +105,7 @@ fn sale(note: Option<Value>) -> Ordinary {
 fn ordinary_types_survive_the_log_and_an_automatic_compaction() {
     let tables = (0..30).map(|size| (size.to_string(), (0..size).collect())).collect();
     let peer = Ordinary::Peer { address: "192.0.2.1:80".parse().unwrap(), tables };
-    let mut items = vec![sale(None), sale(Some(json!(7))), peer];
+    let mut items = vec![sale(None), sale(Some(json!(7))), sale(Some(Value::Null)), peer];
 
     let alone = Alone::new();
     let node = alone.start(List::new());
@@ -130,13 +130,19 @@ fn ordinary_types_survive_the_log_and_an_automatic_compaction() {
 
 #[test]
 fn a_command_that_would_be_read_as_another_is_rejected() {
+    #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+    struct Cached {
+        #[serde(skip_deserializing)]
+        total: u32,
+    }
+
     let alone = Alone::new();
     let node = alone.start(List::new());
-    let outcome = block_on(node.write(sale(Some(Value::Null))));
+    let outcome = block_on(node.write(Cached { total: 5 }));
 
     let Err(Error::NotReadable { command, cause }) = outcome else { panic!("{outcome:?}") };
-    assert_mentions(&command, "Ordinary");
-    assert_mentions(&cause, "`Some(Value::Null)`");
+    assert_mentions(&command, "Cached");
+    assert_mentions(&cause, "`skip_deserializing`");
     assert_eq!(last_read(&node), []);
 }
 
@@ -278,22 +284,25 @@ fn failed_compaction<S: StateMachine<Command = (), Reply = ()> + Send + 'static>
 #[test]
 fn a_state_that_names_would_change_keeps_its_log_and_can_switch_to_positions() {
     #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-    struct Marked(Option<()>);
+    struct Marked {
+        #[serde(rename(serialize = "written"))]
+        read: Option<u8>,
+    }
 
     impl Default for Marked {
         fn default() -> Self {
-            Self(Some(()))
+            Self { read: Some(1) }
         }
     }
 
     let alone = Alone::new();
     let why = failed_compaction(&alone.start(Defaults::<Marked>(Vec::new())));
     assert_mentions(&why, "Marked");
-    assert_mentions(&why, "`Some(())`");
+    assert_mentions(&why, "another value");
 
     for _ in 0..2 {
         let node = alone.start(Defaults::<Marked, BY_POSITION>(Vec::new()));
-        assert_eq!(block_on(node.read(|state| state.0.clone())), Ok(vec![Marked(Some(())); 2]));
+        assert_eq!(block_on(node.read(|state| state.0.clone())), Ok(vec![Marked::default(); 2]));
         block_on(node.compact()).unwrap();
         stop_all([&node]);
     }

@@ -81,8 +81,17 @@ struct LaterOrder {
     amount: i64,
 }
 
-/// Only positions can store `Some(None)`.
-type Nested = Option<Option<u8>>;
+/// Only positions can store it with a number, because it is written under another name.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+struct OneWay {
+    #[serde(rename(serialize = "written"))]
+    read: Option<u8>,
+}
+
+type Nested = Option<OneWay>;
+
+const UNSET: Nested = Some(OneWay { read: None });
+const SET: Nested = Some(OneWay { read: Some(3) });
 
 fn cluster_of<S: Part>(nodes: u64) -> Cluster {
     let mut cluster = Cluster::unstarted(nodes, |settings| settings.layout = Layout::Ranges);
@@ -246,20 +255,20 @@ fn a_query_or_an_answer_with_an_unknown_field_fails_and_stops_no_node() {
 pub(crate) fn a_cluster_keeps_its_encoding_whatever_a_later_program_asks_for() {
     let mut positions = cluster_of::<ByPosition<Nested>>(1);
     restart::<Store<Nested>>(&mut positions, [1]);
-    for value in [Some(Some(3)), Some(None)] {
+    for value in [UNSET, SET] {
         assert_eq!(put::<Nested>(&mut positions, 1, 1, value), Ok(value));
     }
     compact::<Nested>(&mut positions, &None);
     restart::<Store<Nested>>(&mut positions, [1]);
-    assert_eq!(get::<Nested>(&mut positions, 1, 1, &None), Ok(Some(None)));
+    assert_eq!(get::<Nested>(&mut positions, 1, 1, &None), Ok(SET));
 
     let mut names = cluster_of::<Store<Nested>>(1);
-    let result = put::<Nested>(&mut names, 1, 1, Some(None));
-    assert!(matches!(&result, Err(Error::Invalid(why)) if why.contains("Some(None)")), "{result:?}");
+    let result = put::<Nested>(&mut names, 1, 1, SET);
+    assert!(matches!(&result, Err(Error::Invalid(why)) if why.contains("another value")), "{result:?}");
 
     restart::<ByPosition<Nested>>(&mut names, [1]);
-    let write = Command::write::<ByPosition<Nested>>(1, Some(Some(3)));
-    assert_eq!(call::<Nested>(&mut names, 1, write), Ok(Some(Some(3))));
+    let write = Command::write::<ByPosition<Nested>>(1, UNSET);
+    assert_eq!(call::<Nested>(&mut names, 1, write), Ok(UNSET));
 }
 
 #[test]
@@ -325,13 +334,13 @@ pub(crate) fn a_backup_converts_a_cluster_only_on_request() {
 /// How a [`Counter`] differs from the plain one.
 const PLAIN: u8 = 0;
 const STARTS_AT_100: u8 = 1;
-const HAS_SOME_NONE: u8 = 2;
-const HAS_SOME_NONE_BY_POSITION: u8 = 3;
+const HAS_ONE_WAY: u8 = 2;
+const HAS_ONE_WAY_BY_POSITION: u8 = 3;
 const FORGETS_RAW_BYTES: u8 = 4;
 const FORGETS_A_VALUE: u8 = 5;
 const NEVER_RESTORES: u8 = 6;
-const STARTS_WITH_SOME_NONE: u8 = 7;
-const STARTS_WITH_SOME_NONE_BY_POSITION: u8 = 8;
+const STARTS_WITH_ONE_WAY: u8 = 7;
+const STARTS_WITH_ONE_WAY_BY_POSITION: u8 = 8;
 
 /// One sum for all keys.
 #[derive(Clone, Serialize, Deserialize)]
@@ -344,7 +353,8 @@ impl<const KIND: u8> Default for Counter<KIND> {
     fn default() -> Self {
         Self {
             sum: if KIND == STARTS_AT_100 { 100 } else { 0 },
-            nested: matches!(KIND, STARTS_WITH_SOME_NONE | STARTS_WITH_SOME_NONE_BY_POSITION).then_some(None),
+            nested: matches!(KIND, STARTS_WITH_ONE_WAY | STARTS_WITH_ONE_WAY_BY_POSITION)
+                .then_some(OneWay { read: Some(3) }),
         }
     }
 }
@@ -354,13 +364,13 @@ impl<const KIND: u8> StateMachine for Counter<KIND> {
     type Reply = i64;
 
     const ENCODING: Encoding = match KIND {
-        HAS_SOME_NONE_BY_POSITION | STARTS_WITH_SOME_NONE_BY_POSITION => Encoding::Positions,
+        HAS_ONE_WAY_BY_POSITION | STARTS_WITH_ONE_WAY_BY_POSITION => Encoding::Positions,
         _ => Encoding::Names,
     };
 
     fn apply(&mut self, (_, amount): (u64, i64)) -> i64 {
-        if matches!(KIND, HAS_SOME_NONE | HAS_SOME_NONE_BY_POSITION) {
-            self.nested = Some(None);
+        if matches!(KIND, HAS_ONE_WAY | HAS_ONE_WAY_BY_POSITION) {
+            self.nested = SET;
         }
         self.sum += amount;
         self.sum
@@ -416,7 +426,7 @@ fn assert_stops_with_its_log<S: Part, Corrected: Part>(cause: &str) {
 
 #[test]
 pub(crate) fn a_state_that_names_cannot_store_stops_the_node_until_it_asks_for_positions() {
-    assert_stops_with_its_log::<Counter<HAS_SOME_NONE>, Counter<HAS_SOME_NONE_BY_POSITION>>("Some(None)");
+    assert_stops_with_its_log::<Counter<HAS_ONE_WAY>, Counter<HAS_ONE_WAY_BY_POSITION>>("another value");
 }
 
 #[test]
@@ -440,19 +450,19 @@ fn a_node_does_not_start_if_it_cannot_restore_the_initial_state() {
 #[test]
 fn a_new_node_does_not_start_if_names_cannot_store_the_initial_state() {
     let mut cluster = Cluster::unstarted(1, |_| {});
-    let config = cluster.config::<Counter<STARTS_WITH_SOME_NONE>>(1);
+    let config = cluster.config::<Counter<STARTS_WITH_ONE_WAY>>(1);
     let result = cluster.lab.start(NodeId(1), config);
     assert!(matches!(result, Err(RecoverError::State(_))), "{result:?}");
 }
 
 #[test]
 fn a_node_joins_a_cluster_with_positions_although_names_cannot_store_the_initial_state() {
-    let mut cluster = cluster_of::<Counter<STARTS_WITH_SOME_NONE_BY_POSITION>>(1);
-    restart::<Counter<STARTS_WITH_SOME_NONE>>(&mut cluster, [1]);
+    let mut cluster = cluster_of::<Counter<STARTS_WITH_ONE_WAY_BY_POSITION>>(1);
+    restart::<Counter<STARTS_WITH_ONE_WAY>>(&mut cluster, [1]);
     assert_eq!(cluster.write(1, 1, 5), Ok(5));
 
     cluster.call(1, Command::add(NodeId(2), "")).unwrap();
-    restart::<Counter<STARTS_WITH_SOME_NONE>>(&mut cluster, [2]);
+    restart::<Counter<STARTS_WITH_ONE_WAY>>(&mut cluster, [2]);
     cluster.settle(1);
     assert_eq!(cluster.write(2, 1, 1), Ok(6));
     assert_eq!(take_broken(&mut cluster), [""; 0]);

@@ -1,3 +1,4 @@
+//! [Changing a type]: self#deployments
 //! [Driving a state machine]: quorate_machine::driving
 //! [Recovering from failures]: quorate_machine::recovery
 //! [`quorate-service`]: crate#a-saga-with-failover

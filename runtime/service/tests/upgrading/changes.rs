@@ -1,4 +1,4 @@
-//! The table of changes in `docs/upgrading.md`, with a test for each row.
+//! The table of changes in `docs/upgrading.md`. The replica's `changed_types.rs` has computed defaults, and variants that gain fields.
 //!
 //! Commands, replies and rows are decoded as the values of a snapshot are. `stored_values.rs` has them on running nodes, and
 //! the row about the initial state.
@@ -149,6 +149,18 @@ fn safe_a_rename_keeps_the_stored_name() {
 }
 
 #[test]
+fn safe_a_rename_with_an_alias_takes_two_steps() {
+    values! {
+        struct First { #[serde(rename = "parcel", alias = "package")] package: u64 }
+        struct Second { #[serde(alias = "parcel")] package: u64 }
+    }
+
+    are_read_as_each_other(SHIP, First { package: 1 });
+    are_read_as_each_other(First { package: 1 }, Second { package: 1 });
+    stops::<Ship>(Second { package: 1 }, "missing field `parcel`");
+}
+
+#[test]
 fn refused_a_required_field_is_added() {
     values! {
         struct Weighed { parcel: u64, grams: u32 }
@@ -172,16 +184,12 @@ fn refused_a_field_or_variant_is_removed_or_renamed() {
     values! {
         struct Empty {}
         struct Renamed { package: u64 }
-        struct Aliased { #[serde(alias = "parcel")] package: u64 }
         enum OnlyFast { Fast }
-        enum Pace { #[serde(alias = "Slow")] Economy }
     }
 
     stops::<Empty>(SHIP, r#"the field "parcel""#);
     stops::<Renamed>(SHIP, "missing field `package`");
-    stops::<Aliased>(SHIP, r#"the field "parcel""#);
     stops::<OnlyFast>(Speed::Slow, "unknown variant `Slow`");
-    stops::<Pace>(Speed::Slow, "would drop or change");
 }
 
 #[test]
@@ -220,6 +228,11 @@ fn unnoticed_a_value_gets_another_meaning() {
 
     is_read_as(Grams(500), Kilograms(500));
     is_read_as((Grams(1), Kilograms(2)), (Kilograms(1), Grams(2)));
+}
+
+#[test]
+fn unnoticed_a_128_bit_integer_changes_its_sign() {
+    is_read_as(-1_i128, u128::MAX);
 }
 
 #[test]
