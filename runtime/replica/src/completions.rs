@@ -61,6 +61,7 @@ impl<R, A> Completions<R, A> {
             }
             Outcome::Replied { .. }
             | Outcome::Written { .. }
+            | Outcome::NotMigrated(_)
             | Outcome::Restored { .. }
             | Outcome::Broken(_)
             | Outcome::Persistent(_)
@@ -105,6 +106,7 @@ impl<R, A> Completions<R, A> {
             || !node.pending.barriers.is_empty()
             || !node.admin.ready_checks.is_empty()
             || node.admin.has_compactions()
+            || node.migration.is_running()
             || node.raft.needs_snapshot();
     }
 

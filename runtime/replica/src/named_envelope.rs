@@ -2,15 +2,16 @@
 //!
 //! It begins like an [envelope](crate::envelope) by position, but its origin ends in a byte that no varint has there, which
 //! distinguishes the two. That byte also says whether the length and the bytes of the
-//! [initial state](crate::initial_state) precede the command.
+//! [initial state](crate::initial_state) precede the command, and whether the cluster began with positions.
 
 use alloc::vec::Vec;
 
-use bytes::Bytes;
+use bytes::{Bytes, BytesMut};
 use serde::{Serialize, de::DeserializeOwned};
 
 use crate::{
-    Encoding, Unreadable,
+    Unreadable,
+    cluster_encoding::Format,
     encoding::{DEPTH_MAX, Unstorable, named},
     envelope::{self, CommandEnvelope, Origin, VARINT_BYTES_MAX, take_varint},
 };
@@ -19,6 +20,7 @@ use crate::{
 const KIND: usize = VARINT_BYTES_MAX - 1;
 const COMMAND: u8 = 2;
 const INITIAL_STATE_AND_COMMAND: u8 = 3;
+const MIGRATED_COMMAND: u8 = 4;
 
 struct Fields<'a> {
     /// Without its last byte.
@@ -43,6 +45,13 @@ pub(crate) fn encode<C: Serialize + DeserializeOwned>(
     Ok(entry.into_boxed_slice().into())
 }
 
+/// The same entry in [`Format::Migrated`].
+pub(crate) fn into_migrated(entry: Bytes) -> Bytes {
+    let mut entry = BytesMut::from(entry);
+    entry[KIND] = MIGRATED_COMMAND;
+    entry.freeze()
+}
+
 /// The same entry with an initial state.
 pub(crate) fn with_initial_state(entry: &[u8], state: &[u8]) -> Option<Bytes> {
     let Fields { origin, number, command, .. } = split(entry)?;
@@ -58,8 +67,12 @@ pub(crate) fn initial_state_of(entry: &[u8]) -> Option<&[u8]> {
 }
 
 #[inline]
-pub(crate) fn encoding_of_entry(entry: &[u8]) -> Encoding {
-    if split(entry).is_some() { Encoding::Names } else { Encoding::Positions }
+pub(crate) fn format_of_entry(entry: &[u8]) -> Format {
+    match split(entry) {
+        None => Format::Positions,
+        Some(_) if entry[KIND] == MIGRATED_COMMAND => Format::Migrated,
+        Some(_) => Format::Names,
+    }
 }
 
 /// Decodes an entry of either encoding. Fails unless it is exactly one command of this type.
@@ -87,7 +100,7 @@ pub(crate) fn other_type() -> Unreadable {
 fn split(entry: &[u8]) -> Option<Fields<'_>> {
     let (origin, rest) = entry.split_first_chunk::<KIND>()?;
     let (&kind, rest) = rest.split_first()?;
-    if kind != COMMAND && kind != INITIAL_STATE_AND_COMMAND {
+    if !matches!(kind, COMMAND | INITIAL_STATE_AND_COMMAND | MIGRATED_COMMAND) {
         return None;
     }
 
@@ -97,7 +110,7 @@ fn split(entry: &[u8]) -> Option<Fields<'_>> {
     }
 
     let (number, rest) = take_varint(rest)?;
-    if kind == COMMAND {
+    if kind != INITIAL_STATE_AND_COMMAND {
         return Some(Fields { origin, number, initial_state: None, command: rest });
     }
 

@@ -16,6 +16,7 @@ pub trait Archive: Send {
     /// A record that includes this index: its last index, and its bytes. Each follower reads in order.
     fn read(&mut self, index: u64) -> Option<(u64, Vec<u8>)>;
 
-    /// Drops all records, and frees their space. A node calls this while it stages the rows of a snapshot.
+    /// Drops all records, so that none returns after a crash, and frees their space. A node calls this while it stages the
+    /// rows of a snapshot, and when it migrates to names.
     fn clear(&mut self);
 }

@@ -27,6 +27,7 @@ pub struct DatabaseState {
     settings: Settings,
     /// The last applied entry at the start.
     pub(super) recovered: LogId,
+    started_with_positions: bool,
     /// The database has synced up to this index.
     pub(super) synced: Index,
     pub(super) is_syncing: bool,
@@ -51,10 +52,17 @@ impl DatabaseState {
 }
 
 impl StateKind {
-    pub(super) fn database(config: &Config, recovered: LogId, synced: Index, has_wal: bool) -> Self {
+    pub(super) fn database(
+        config: &Config,
+        recovered: LogId,
+        synced: Index,
+        has_wal: bool,
+        started_with_positions: bool,
+    ) -> Self {
         Self::Database(Box::new(DatabaseState {
             settings: config.persistent,
             recovered,
+            started_with_positions,
             synced,
             is_syncing: false,
             has_wal,
@@ -84,6 +92,16 @@ impl StateKind {
     pub(crate) fn applied_at_start(&self, config: &Config) -> Index {
         let Self::Database(database) = self else { return config.raft.applied };
         database.synced
+    }
+
+    pub(crate) fn started_with_positions(&self) -> bool {
+        matches!(self, Self::Database(database) if database.started_with_positions)
+    }
+
+    pub(crate) fn migrate_database(&mut self) {
+        if let Self::Database(database) = self {
+            database.effects.emit(Task::Migrate);
+        }
     }
 
     pub(crate) fn sessions_max(&self) -> u32 {

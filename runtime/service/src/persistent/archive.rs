@@ -222,7 +222,12 @@ impl Archive for FileArchive {
     }
 
     fn clear(&mut self) {
+        if self.segments.is_empty() {
+            return;
+        }
+
         self.remove_all();
+        let _ = self.directory.sync(); // the WAL is in the same directory, and reports a failing disk
     }
 }
 

@@ -35,6 +35,7 @@ impl<S: PersistentStateMachine, Q: Query<S>> Applier<S, Q> {
     pub(super) fn do_task(&mut self, task: Task) -> Result<(), Broken> {
         match task {
             Task::Sync => self.sync()?,
+            Task::Migrate => self.migrate()?,
             Task::Open { stream, after: Some(after) } if self.archive.is_some() => {
                 let outgoing =
                     Outgoing::Archived { rest: BytesMut::new(), next: self.first_to_resend(after) };
@@ -183,8 +184,11 @@ impl<S: PersistentStateMachine, Q: Query<S>> Applier<S, Q> {
     fn consume(&mut self, chunk: &[u8]) -> Result<(), Broken> {
         let received = self.sink.consume(chunk, self.database.state_mut())?;
 
+        // Raft may have delivered entries during the transfer, and the state must never regress.
+        let staged = received.snapshot.filter(|staged| staged.last.index > self.applied());
+
         // The rows need disk space, and no follower can catch up across the gap that the install leaves.
-        if self.sink.is_staging()
+        if (self.sink.is_staging() || staged.is_some())
             && let Some(archive) = &mut self.archive
         {
             archive.clear();
@@ -192,8 +196,7 @@ impl<S: PersistentStateMachine, Q: Query<S>> Applier<S, Q> {
         // The staging area may be in the database, which should not collect gigabytes for one sync.
         self.is_dirty = true;
 
-        // Raft may have delivered entries during the transfer, and the state must never regress.
-        if let Some(staged) = received.snapshot.filter(|staged| staged.last.index > self.applied()) {
+        if let Some(staged) = staged {
             self.install(staged)?;
         }
         self.apply(&received.entries)?;
