@@ -127,7 +127,7 @@ impl Directory {
     }
 
     /// Makes the creation, renaming and deletion of files durable, if the file system can sync directories.
-    pub(crate) fn sync(&self) -> io::Result<()> {
+    pub fn sync(&self) -> io::Result<()> {
         self.handle.sync()
     }
 

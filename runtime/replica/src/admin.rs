@@ -264,7 +264,7 @@ impl<S: Replicated, Q: Query<S::State>> Protocol<S, Q> {
 
     /// The index up to which no follower needs this node's log. It is of no use to one that is down and known
     /// to need a snapshot. A match index of zero is unknown.
-    pub(crate) fn replicated(&self) -> Index {
+    fn replicated(&self) -> Index {
         let first = self.raft.status().first;
         let needs_snapshot = |matched: Index| Index::ZERO < matched && matched.next() < first;
         let served = self.raft.progress().filter(|peer| peer.is_responsive || !needs_snapshot(peer.matched));
@@ -282,7 +282,7 @@ impl<S: Replicated, Q: Query<S::State>> Protocol<S, Q> {
             status.snapshot.index < *index && *index <= applied.min(status.delivered)
         };
         let wanted = self.admin.compactions.iter().map(|(_, index)| *index);
-        wanted.chain(self.migration.compacts_upto).filter(is_due).max()
+        wanted.chain(self.migration.wanted_compaction()).filter(is_due).max()
     }
 
     /// Ends the compactions that Raft's snapshot covers.

@@ -29,15 +29,18 @@ pub(crate) struct Migration {
     /// Whether the database has replies by position, or its archive has such entries.
     in_database: bool,
 
-    /// The index that the snapshot of the current attempt must reach.
-    pub(crate) compacts_upto: Option<Index>,
-    /// Whether the current attempt waits for the database.
-    awaits_database: bool,
-    is_running: bool,
+    attempt: Option<Attempt>,
     /// How far the node had got at the latest attempt. Another one would have the same result.
     attempted_at: Index,
     first_ended_at: Option<Time>,
-    pub(crate) paused_until: Option<Time>,
+    paused_until: Option<Time>,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Attempt {
+    /// The index that Raft's snapshot must reach.
+    upto: Index,
+    awaits_database: bool,
 }
 
 impl Migration {
@@ -73,11 +76,31 @@ impl Migration {
     pub(crate) const fn on_database(&mut self, has_positions: bool) {
         self.in_database = has_positions;
         self.is_needed |= has_positions;
-        self.awaits_database = false;
+        if let Some(attempt) = &mut self.attempt {
+            attempt.awaits_database = false;
+        }
+    }
+
+    /// The next attempt follows after a pause, not immediately.
+    pub(crate) const fn on_compaction_rejected(&mut self) {
+        if let Some(attempt) = &mut self.attempt {
+            attempt.upto = Index::ZERO;
+        }
+    }
+
+    /// The index up to which the current attempt wants the log compacted.
+    #[inline]
+    pub(crate) fn wanted_compaction(&self) -> Option<Index> {
+        self.attempt.map(|attempt| attempt.upto)
+    }
+
+    #[inline]
+    pub(crate) const fn deadline(&self) -> Option<Time> {
+        if self.is_needed { self.paused_until } else { None }
     }
 
     pub(crate) const fn is_running(&self) -> bool {
-        self.is_running
+        self.attempt.is_some()
     }
 
     /// The log must be compacted up to here, by a snapshot with names.
@@ -90,8 +113,7 @@ impl Migration {
     fn end_attempt(&mut self, now: Time) {
         let first_ended_at = *self.first_ended_at.get_or_insert(now);
         self.paused_until = Some(now + now.since(first_ended_at).min(PAUSE_MAX));
-        self.compacts_upto = None;
-        self.is_running = false;
+        self.attempt = None;
     }
 }
 
@@ -109,7 +131,7 @@ impl<S: Replicated, Q: Query<S::State>> Protocol<S, Q> {
     /// Called whenever the migration may be able to continue.
     #[inline]
     pub(crate) fn migrate(&mut self, now: Time) {
-        if S::ENCODING == Encoding::Names && self.migration.is_needed && self.is_upgraded() {
+        if S::ENCODING == Encoding::Names && self.migration.is_needed {
             self.advance_migration(now);
         }
     }
@@ -122,9 +144,8 @@ impl<S: Replicated, Q: Query<S::State>> Protocol<S, Q> {
         // An entry that was not committed at the start may have been truncated since.
         migration.last_entry = migration.last_entry.min(status.last.index);
 
-        if migration.is_running {
-            let is_compacting = migration.compacts_upto.is_some_and(|upto| status.snapshot.index < upto);
-            if is_compacting || migration.awaits_database || self.snapshots.is_compacting() {
+        if let Some(Attempt { upto, awaits_database }) = migration.attempt {
+            if status.snapshot.index < upto || awaits_database || self.snapshots.is_compacting() {
                 return;
             }
             migration.end_attempt(now);
@@ -132,17 +153,19 @@ impl<S: Replicated, Q: Query<S::State>> Protocol<S, Q> {
         if migration.paused_until.is_some_and(|until| until <= now) {
             migration.paused_until = None;
         }
+        if !self.is_upgraded() || self.is_broken() {
+            return;
+        }
 
         // A follower that lacks one of the trailing entries would need the whole state instead.
-        let upto = migration.upto();
-        if upto <= status.snapshot.index && upto <= self.replicated() {
+        let upto = self.migration.upto();
+        if upto <= status.snapshot.index && self.is_replicated(upto) {
             self.raft.trim_log(upto);
         }
 
         if !self.stores_positions() && !self.snapshots.is_compacting() {
             self.migration.is_needed = false;
-            self.migration.paused_until = None;
-        } else if self.migration.paused_until.is_none() && !self.is_broken() {
+        } else if self.migration.paused_until.is_none() {
             self.attempt_migration();
         }
     }
@@ -160,17 +183,20 @@ impl<S: Replicated, Q: Query<S::State>> Protocol<S, Q> {
 
         if self.kind.is_database() {
             // A marker removes the entries before it, and a follower that is behind the log catches up from the archive.
-            let replicated = self.replicated();
-            if replicated < upto || replicated < Index(status.first.0 - 1) {
+            let base = Index(status.first.0 - 1);
+            if !self.is_replicated(upto.max(base)) {
                 return;
             }
             self.kind.migrate_database();
-            self.migration.awaits_database = true;
         }
 
-        self.migration.is_running = true;
         self.migration.attempted_at = reached;
-        self.migration.compacts_upto = Some(upto);
+        self.migration.attempt = Some(Attempt { upto, awaits_database: self.kind.is_database() });
         self.write_snapshot_if_due();
+    }
+
+    /// Whether all other members have the log up to here. Only a leader knows of one that does not.
+    fn is_replicated(&self, index: Index) -> bool {
+        self.raft.progress().all(|peer| index <= peer.matched)
     }
 }

@@ -13,7 +13,9 @@ use quorate_replica::{
 };
 use serde::{Deserialize, Serialize};
 
-use crate::lab::{EntryKind, Lab, ReadNumber, TextLab, Texts, config, kind_of, started_lab};
+use crate::lab::{
+    EntryKind, Lab, ReadNumber, TextLab, Texts, config, kind_of, started_lab, started_lab_storing,
+};
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -27,14 +29,20 @@ fn config_of(id: u64, voters: &[u64]) -> Config {
 
 #[test]
 pub(crate) fn a_cluster_with_the_id_zero_keeps_its_bytes_even_without_a_command() {
-    let mut node = Lab::start_by_position(config(), Texts::default());
-    node.replay().unwrap();
-    node.submit(Command::Compact);
-    let snapshot = node.disk().snapshot.clone().unwrap();
+    let ids = [1, 2, 3].map(NodeId);
+    let mut lab: TextLab = started_lab_storing(Encoding::Positions, 1, &ids, |id| {
+        (config_of(id.0, &[1, 2, 3]), Texts::default())
+    });
+    lab.crash(NodeId(3)); // so it is not upgraded
+    lab.run(SECOND * 2);
+    lab.submit(NodeId(1), Command::Compact);
+    lab.run(SECOND);
+    let snapshot = lab.disk(NodeId(1)).unwrap().snapshot.clone().unwrap();
     assert_eq!(snapshot.parts().concat(), [1, 0, 0, 0, 0, 0, 0, 0, 0]);
 
-    node.write("ann".into());
-    let entry = node.disk().entries.back().unwrap().payload.data().unwrap();
+    lab.submit(NodeId(1), Command::Write("ann".into()));
+    lab.run(SECOND);
+    let entry = lab.disk(NodeId(1)).unwrap().entries.back().unwrap().payload.data().unwrap();
     let (_, _, command): (u64, u64, String) = postcard::from_bytes(entry).unwrap();
     assert_eq!(command, "ann");
 }
@@ -78,7 +86,7 @@ fn after_a_joining_node_has_written(members: &[u64], encoding: Encoding) -> Vec<
 /// A restored cluster has an id, whatever its encoding.
 #[test]
 pub(crate) fn a_joining_node_waits_for_the_encoding_of_its_cluster() {
-    assert_eq!(after_a_joining_node_has_written(&[1], Encoding::Positions), [EntryKind::Positions]);
+    assert_eq!(after_a_joining_node_has_written(&[1], Encoding::Positions), [EntryKind::Migrated]);
     assert_eq!(after_a_joining_node_has_written(&[1, 2], Encoding::Names), [EntryKind::Names]);
 }
 
@@ -173,19 +181,4 @@ fn a_node_returns_to_names_after_commands_by_position_and_reports_those() {
         assert_eq!(snapshot.last.index, disk.last());
         assert_eq!(encoding_of_snapshot(snapshot.parts()), Encoding::Names);
     }
-}
-
-#[test]
-fn a_node_with_a_snapshot_by_position_does_not_return_to_names() {
-    let mut node = Lab::start(config(), WithNames::default());
-    node.write(String::new());
-
-    let mut node = node.restart(config(), ByPosition::default());
-    node.replay().unwrap();
-    node.submit(Command::Compact);
-
-    let mut node = node.restart(config(), WithNames::default());
-    node.write(String::new());
-    assert_eq!(kinds_on(node.disk()).last(), Some(&EntryKind::Positions));
-    assert!(starts_with_positions(node.disk()));
 }

@@ -105,6 +105,35 @@ impl<T: Serialize + DeserializeOwned> StateMachine for Register<T> {
     }
 }
 
+/// A state machine that asks for positions, unless the parameter is false.
+pub(crate) struct ByPosition<S, const IS_BY_POSITION: bool = true> {
+    pub(crate) state: S,
+}
+
+impl<S> ByPosition<S> {
+    pub(crate) const fn new(state: S) -> Self {
+        Self { state }
+    }
+}
+
+impl<S: StateMachine, const IS_BY_POSITION: bool> StateMachine for ByPosition<S, IS_BY_POSITION> {
+    type Command = S::Command;
+    type Reply = S::Reply;
+    const ENCODING: Encoding = if IS_BY_POSITION { Encoding::Positions } else { Encoding::Names };
+
+    fn apply(&mut self, command: S::Command) -> S::Reply {
+        self.state.apply(command)
+    }
+
+    fn snapshot(&mut self, to: &mut SnapshotWriter) {
+        self.state.snapshot(to);
+    }
+
+    fn restore(&mut self, from: &mut SnapshotReader<'_>) -> Result<(), Unreadable> {
+        self.state.restore(from)
+    }
+}
+
 /// The disk of node `id` in a cluster that the `initial` members have just created. It is empty on any other node.
 pub(crate) fn founded_image(id: NodeId, initial: impl IntoIterator<Item = NodeId>) -> Image {
     let peer = |node: NodeId| Peer { node, wal: WalId(100 + node.0 % 100) };
@@ -158,12 +187,14 @@ pub(crate) enum EntryKind {
     Positions,
     Names,
     NamesAndInitialState,
+    Migrated,
 }
 
 pub(crate) fn kind_of(entry: &Entry) -> Option<EntryKind> {
     match entry.payload.data()?[9] {
         2 => Some(EntryKind::Names),
         3 => Some(EntryKind::NamesAndInitialState),
+        4 => Some(EntryKind::Migrated),
         _ => Some(EntryKind::Positions),
     }
 }
@@ -184,7 +215,7 @@ impl<S: StateMachine<Reply: Debug>> Lab<S> {
         Self::start_storing(Encoding::Names, config, state)
     }
 
-    /// Starts the only node of a cluster with the id zero, which stores positions.
+    /// Starts the only node of a cluster with the id zero, which begins with positions, and migrates.
     pub(crate) fn start_by_position(config: Config, state: S) -> Self {
         Self::start_storing(Encoding::Positions, config, state)
     }

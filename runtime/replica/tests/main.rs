@@ -28,6 +28,7 @@ mod ledger;
 mod limits;
 mod lost_disks;
 mod members;
+mod migration;
 mod misread;
 mod names;
 mod on_leader;

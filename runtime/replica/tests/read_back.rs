@@ -6,7 +6,7 @@ use quorate_replica::{
 };
 use serde::{Deserialize, Serialize};
 
-use crate::lab::{Lab, ReadNumber, config};
+use crate::lab::{ByPosition, Lab, ReadNumber, config};
 
 /// Without a note, only the number is encoded, and the decoder mistakes it for the note.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -76,7 +76,7 @@ fn a_command_that_cannot_be_read_is_not_written() {
         }
     }
 
-    let mut node = Lab::start_by_position(config(), Last(Noted::default()));
+    let mut node = Lab::start(config(), ByPosition::new(Last(Noted::default())));
     node.write(Noted { note: Some("x".into()), number: 1 });
     let events = node.submit(Command::Write(Noted { note: None, number: 2 }));
     let [Event::Failed { failure: failure @ Failure::NotReadable { .. }, .. }] = events[..] else {
@@ -86,7 +86,7 @@ fn a_command_that_cannot_be_read_is_not_written() {
     assert!(failure.to_string().contains("Noted"), "{failure}");
 
     node.write(Noted { note: Some("y".into()), number: 3 });
-    assert_eq!(node.replica().state().0.number, 3);
+    assert_eq!(node.replica().state().state.0.number, 3);
 }
 
 /// The log still has everything, so a fixed version of the program can continue.
@@ -94,7 +94,7 @@ fn a_command_that_cannot_be_read_is_not_written() {
 pub(crate) fn nothing_is_removed_from_the_log_for_a_snapshot_that_cannot_be_read() {
     let mut settings = config();
     settings.snapshot_log_bytes_min = 1_000;
-    let mut node = Lab::start_by_position(settings.clone(), Total::new(Snapshots::Undecodable));
+    let mut node = Lab::start(settings.clone(), ByPosition::new(Total::new(Snapshots::Undecodable)));
     let mut written = 0;
     let why = loop {
         let events = node.submit(Command::Write(1));

@@ -8,7 +8,7 @@ use quorate_replica::{
 };
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use crate::lab::{Lab, Sum, config};
+use crate::lab::{ByPosition, Lab, Sum, config};
 
 thread_local! {
     static ENCODINGS: Cell<usize> = const { Cell::new(0) };
@@ -52,8 +52,9 @@ impl StateMachine for Echo {
 
 #[test]
 fn a_command_of_any_length_is_serialized_three_times() {
-    for start in [Lab::start, Lab::start_by_position] {
-        let mut node = start(config(), Sum::new(|_: Counted, count| count + 1));
+    fn check<const IS_BY_POSITION: bool>() {
+        let state = Sum::new(|_: Counted, count| count + 1);
+        let mut node = Lab::start(config(), ByPosition::<_, IS_BY_POSITION> { state });
         // Until a node knows its cluster's encoding, it needs both.
         node.write(Counted::Text(String::new()));
 
@@ -63,6 +64,9 @@ fn a_command_of_any_length_is_serialized_three_times() {
             assert_eq!(ENCODINGS.get(), 3, "with {length} bytes");
         }
     }
+
+    check::<false>();
+    check::<true>();
 }
 
 #[test]

@@ -19,48 +19,54 @@ use crate::{
     common::{Site, name, stop_all},
     kinds::{InMemory, Kind, in_memory, start_database, start_node},
     lists::{BY_POSITION, Disk, Item, List, Order, OrderV2, Table, encoding},
-    logged::{logged, wait_for_line},
     tally::Tally,
 };
 
 /// The directory of a node that is its cluster's only member.
-struct Alone {
-    directory: TempDir,
+pub(crate) struct Alone {
+    pub(crate) directory: TempDir,
     id: u64,
 }
 
 impl Alone {
-    fn new() -> Self {
-        Self { directory: tempfile::tempdir().unwrap(), id: 1 }
+    pub(crate) fn new() -> Self {
+        Self::with_id(1)
     }
 
-    fn config(&self) -> Config {
+    pub(crate) fn with_id(id: u64) -> Self {
+        Self { directory: tempfile::tempdir().unwrap(), id }
+    }
+
+    pub(crate) fn config(&self) -> Config {
         let path = self.directory.path();
         Config::new(&name(path), self.id, path.join("data"), [(self.id, "127.0.0.1:0")]).unwrap()
     }
 
-    fn start<S: StateMachine<Command: Send, Reply: Send> + Send + 'static>(&self, state: S) -> Node<S> {
+    pub(crate) fn start<S: StateMachine<Command: Send, Reply: Send> + Send + 'static>(
+        &self,
+        state: S,
+    ) -> Node<S> {
         start_node(self.config(), state).unwrap()
     }
 
-    fn open<T: Item>(&self, disk: &Disk) -> Node<Persistent<Table<T>>> {
+    pub(crate) fn open<T: Item>(&self, disk: &Disk) -> Node<Persistent<Table<T>>> {
         start_database(self.config(), Persistent::new(Table::open(disk))).unwrap()
     }
 
-    fn restore<T: Item>(&self, backup: &[u8]) -> Result<Node<Persistent<Table<T>>>, StartError> {
+    pub(crate) fn restore<T: Item>(&self, backup: &[u8]) -> Result<Node<Persistent<Table<T>>>, StartError> {
         Node::start_persistent_from(backup, self.config(), Persistent::new(Table::open(&Disk::default())))
     }
 }
 
 /// Reads the list, and stops the node.
-fn last_read<T: Item>(node: &Node<List<T>>) -> Vec<T> {
+pub(crate) fn last_read<T: Item>(node: &Node<List<T>>) -> Vec<T> {
     let items = block_on(node.read(|list| list.0.clone())).unwrap();
     stop_all([node]);
     items
 }
 
 /// Takes a backup, and stops the node.
-fn last_backup<T: Item>(node: &Node<Persistent<Table<T>>>) -> Vec<u8> {
+pub(crate) fn last_backup<T: Item>(node: &Node<Persistent<Table<T>>>) -> Vec<u8> {
     let mut file = Vec::new();
     block_on(node.stream_backup()).unwrap().write_to(&mut file).unwrap();
     stop_all([node]);
@@ -372,81 +378,4 @@ fn a_database_that_is_rolled_back_starts_and_gives_no_reply_without_its_new_fiel
     assert_eq!(block_on(old.write_once(session, 1, Order { count: 1 })), Err(Error::Expired));
     assert_eq!(block_on(old.read(Table::rows)), Ok(vec![Order { count: 1 }]));
     stop_all([&old]);
-}
-
-#[test]
-fn a_state_in_memory_keeps_positions_until_its_backup_is_converted() {
-    logged();
-    let original = Alone { id: 7_101, ..Alone::new() }; // no other test has a node with this id
-    let node = original.start(List::<_, BY_POSITION>(Vec::new()));
-    block_on(node.write(Order { count: 100 })).unwrap();
-    stop_all([&node]);
-
-    let node = original.start(List::new());
-    wait_for_line(&["node=7101", "WARN", "by position", "Converting a cluster to names"]);
-    assert!(include_str!("../docs/upgrading.md").contains("\n## Converting a cluster to names\n"));
-    block_on(node.write(Order { count: 7 })).unwrap();
-    let backup = block_on(node.backup()).unwrap();
-    stop_all([&node]);
-    assert!(backup.read(&mut List::<OrderV2>::new()).is_err());
-
-    let restored = Alone { id: 7_102, ..Alone::new() };
-    let backup = backup.converted(&restored.config(), List::<Order>::new()).unwrap();
-    let node = Node::start_from(&backup, restored.config(), List::new()).unwrap();
-    block_on(node.write(Order { count: 3 })).unwrap();
-    stop_all([&node]);
-
-    assert_eq!(last_read(&restored.start(List::<OrderV2>::new())), [100, 7, 3].map(OrderV2::of));
-    assert!(!logged().lines().any(|line| line.contains("node=7102") && line.contains("by position")));
-}
-
-#[test]
-fn a_database_keeps_positions_until_it_is_restored() {
-    let original = Alone::new();
-    let disk = Disk::default();
-    let by_position = Persistent::new(Table::<_, BY_POSITION>::open(&disk));
-    let node = start_database(original.config(), by_position).unwrap();
-    block_on(node.write(Order { count: 100 })).unwrap();
-    stop_all([&node]);
-
-    let node = original.open(&disk);
-    let session = block_on(node.open_session()).unwrap();
-    block_on(node.write_once(session, 1, Order { count: 7 })).unwrap();
-    let backup = last_backup(&node);
-    assert!(Alone::new().restore::<OrderV2>(&backup).is_err());
-
-    let converted = Alone::new();
-    let node = converted.restore(&backup).unwrap();
-    assert_eq!(block_on(node.write_once(session, 1, Order { count: 0 })), Ok(Order { count: 7 }));
-    block_on(node.write_once(session, 2, Order { count: 3 })).unwrap();
-
-    let changed = Alone::new();
-    let node = changed.restore(&last_backup(&node)).unwrap();
-    assert_eq!(block_on(node.write_once(session, 2, OrderV2::of(0))), Ok(OrderV2::of(3)));
-    assert_eq!(block_on(node.read(Table::rows)), Ok([100, 7, 3].map(OrderV2::of).into()));
-    stop_all([&node]);
-}
-
-#[test]
-fn a_restored_database_keeps_positions_if_names_cannot_store_a_row() {
-    #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-    struct Nested(Vec<Self>);
-    let too_deep = (0..160).fold(Nested(Vec::new()), |inner, _| Nested(vec![inner]));
-
-    let original = Alone::new();
-    let by_position = Persistent::new(Table::<_, BY_POSITION>::open(&Disk::default()));
-    let node = start_database(original.config(), by_position).unwrap();
-    block_on(node.write(too_deep.clone())).unwrap();
-    let mut backup = Vec::new();
-    block_on(node.stream_backup()).unwrap().write_to(&mut backup).unwrap();
-    stop_all([&node]);
-
-    let restored = Alone::new();
-    let node = restored.restore(&backup).unwrap();
-    block_on(node.write(too_deep.clone())).unwrap();
-
-    let again = Alone::new();
-    let node = again.restore(&last_backup(&node)).unwrap();
-    assert_eq!(block_on(node.read(Table::rows)), Ok(vec![too_deep; 2]));
-    stop_all([&node]);
 }

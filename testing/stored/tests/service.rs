@@ -136,6 +136,8 @@ async fn assert_backup_starts(stored: &Stored) {
     let config = config("new", data.path(), 1, &addresses([1]));
     let nodes = [Node::start_from(&backup, config, Sessions::new(Lines::default())).unwrap()];
     expect(&nodes, &SESSIONS, &lines(&[])).await;
+    assert!(!has_names(&backup));
+    wait_for_names(&nodes[0]).await;
     write_in_a_new_session(&nodes[0]).await;
     stop(&nodes).await;
 
@@ -151,23 +153,24 @@ fn has_names(backup: &Backup) -> bool {
     String::from_utf8_lossy(&file).contains("by_use")
 }
 
-#[tokio::test]
-async fn a_service_keeps_positions_until_its_backup_is_converted() {
-    let data = copy("117ec2b6/service");
-    let nodes = start("service", data.path(), [1, 3, 4]);
-    expect(&nodes, &SESSIONS, &lines(&["after the backup"])).await;
-    write_in_a_new_session(&nodes[0]).await;
-    let backup = soon(nodes[0].backup()).await.unwrap();
-    assert!(!has_names(&backup));
-    stop(&nodes).await;
+async fn wait_for_names(node: &Service) {
+    soon(async { while node.status().await.unwrap().has_positions {} }).await;
+}
 
-    let data = tempfile::tempdir().unwrap();
-    let config = config("converted", data.path(), 1, &addresses([1]));
-    let backup = backup.converted(&config, Sessions::new(Lines::default())).unwrap();
-    let nodes = [Node::start_from(&backup, config, Sessions::new(Lines::default())).unwrap()];
-    expect(&nodes, &SESSIONS, &lines(&["after the backup", "today"])).await;
-    assert!(has_names(&soon(nodes[0].backup()).await.unwrap()));
-    stop(&nodes).await;
+#[tokio::test]
+async fn a_service_migrates_to_names() {
+    for stored in &STORED {
+        let data = copy(&format!("{}/service", stored.release));
+        for _restart in 0..2 {
+            let nodes = start("service", data.path(), [1, 3, 4]);
+            expect(&nodes, &SESSIONS, &lines(&["after the backup"])).await;
+            for node in &nodes {
+                wait_for_names(node).await;
+            }
+            assert!(has_names(&soon(nodes[0].backup()).await.unwrap()));
+            stop(&nodes).await;
+        }
+    }
 }
 
 /// `c3b4687a/write.rs` wrote this one.

@@ -309,14 +309,14 @@ impl<K: Kind> Subject for Cluster<K> {
         marks::mark(view, step, marks);
     }
 
-    /// No log stays full.
+    /// No log stays full, and no node keeps positions.
     fn at_rest(&self, view: &View<'_, Self>) -> Result<(), String> {
         let is_full = |node: &&quorate_sim::Node<Self>| {
             node.machine().is_some_and(|machine| machine.raft().needs_snapshot())
         };
         match view.nodes().iter().find(is_full) {
             Some(node) => Err(format!("the log of {} is full, and nobody compacts it", node.id())),
-            None => Ok(()),
+            None => encodings::have_migrated(view, |machine| machine.raft()),
         }
     }
 

@@ -32,7 +32,7 @@ pub(crate) struct Options {
     pub(crate) keeps_state: bool,
     /// A joining node is configured with one member, not with all.
     pub(crate) has_one_contact: bool,
-    /// The initial members have disks with the id zero, so the cluster stores positions.
+    /// The initial members have disks with the id zero, so the cluster begins with positions, and migrates.
     has_old_disks: bool,
     /// The applier of a detached node replies to callers itself, as in a service.
     pub(crate) replies_as_service: bool,

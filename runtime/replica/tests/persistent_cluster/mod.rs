@@ -233,7 +233,8 @@ impl Subject for Cluster {
     }
 
     fn at_rest(&self, view: &View<'_, Self>) -> Result<(), String> {
-        checks::have_caught_up(view, 0)
+        checks::have_caught_up(view, 0)?;
+        encodings::have_migrated(view, |machine| machine.inner.raft())
     }
 
     fn invariants(&self) -> Vec<Box<dyn Invariant<Self>>> {
