@@ -287,7 +287,7 @@ impl<S: Replicated, Q: Query<S::State>> Protocol<S, Q> {
             status.snapshot.index < *index && *index <= applied.min(status.delivered)
         };
         let wanted = self.admin.compactions.iter().map(|(_, index)| *index);
-        wanted.filter(is_due).max()
+        wanted.chain(self.migration.wanted_compaction()).filter(is_due).max()
     }
 
     /// Ends the compactions that Raft's snapshot covers.

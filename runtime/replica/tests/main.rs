@@ -31,6 +31,7 @@ mod limits;
 mod lost_disks;
 mod marks;
 mod members;
+mod migration;
 mod misread;
 mod names;
 mod on_leader;

@@ -321,7 +321,7 @@ impl<K: Kind> Subject for Cluster<K> {
         marks::mark(view, step, marks);
     }
 
-    /// No log stays full, unless its state cannot be stored.
+    /// No log stays full, unless its state cannot be stored, and no node keeps positions.
     fn at_rest(&self, view: &View<'_, Self>) -> Result<(), String> {
         let is_full = |node: &&quorate_sim::Node<Self>| {
             let Some(machine) = node.machine() else { return false };
@@ -330,7 +330,7 @@ impl<K: Kind> Subject for Cluster<K> {
         };
         match view.nodes().iter().find(is_full) {
             Some(node) => Err(format!("the log of {} is full, and nobody compacts it", node.id())),
-            None => Ok(()),
+            None => encodings::have_migrated(view, |machine| machine.raft()),
         }
     }
 

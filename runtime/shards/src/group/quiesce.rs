@@ -154,6 +154,7 @@ impl Group {
     /// Stores a new view of the cluster, and wakes the replica if that requires an election or other work.
     pub(super) fn on_view(&mut self, view: Arc<View>) {
         self.replicated.set_upgraded(view.is_upgraded());
+        self.backoff.follow_version(view.is_upgraded());
         self.view = view;
         if !self.is_quiescent() {
             return;
