@@ -370,9 +370,7 @@ impl<const KIND: u8> StateMachine for Counter<KIND> {
     type Reply = i64;
 
     const ENCODING: Encoding = match KIND {
-        HAS_ONE_WAY_BY_POSITION | STARTS_WITH_ONE_WAY_BY_POSITION | LARGE_BY_POSITION => {
-            Encoding::Positions
-        }
+        HAS_ONE_WAY_BY_POSITION | STARTS_WITH_ONE_WAY_BY_POSITION | LARGE_BY_POSITION => Encoding::Positions,
         _ => Encoding::Names,
     };
 

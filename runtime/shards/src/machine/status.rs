@@ -5,7 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use quorate_machine::NodeId;
 
 use super::Node;
-use crate::{Encoding, Key, Layout, Part, Pending, Unreadable, directory::Stage, group::Group, id::DIRECTORY};
+use crate::{
+    Encoding, Key, Layout, Part, Pending, Unreadable, directory::Stage, group::Group, id::DIRECTORY,
+};
 
 /// One node's view of its cluster. It may be stale.
 #[derive(Clone, Debug, PartialEq, Eq)]
