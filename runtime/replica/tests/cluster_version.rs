@@ -244,11 +244,11 @@ pub(crate) fn on_leader_stores_a_marked_record_or_checkpoint_only_after_the_upgr
         |from, _, message| matches!(message, on_leader::Message::Log(message) if is_lost(from, message)),
     );
     for id in ALL {
-        lab.start(id, crate::on_leader_records::config(id, &ALL, Record::Nested(MARKED))).unwrap();
+        lab.start(id, crate::on_leader_records::config(id, &ALL, Record::Nested(Some(())))).unwrap();
     }
 
     let leader = await_instance(&mut lab);
-    assert_eq!(write(&mut lab, leader, Record::Nested(MARKED)), Fate::InstanceRestarted);
+    assert_eq!(write(&mut lab, leader, Record::Nested(Some(()))), Fate::InstanceRestarted);
     let error = lab.node(leader).unwrap().last_record_error().unwrap();
     assert!(matches!(error, RecordError::InStep { cause, .. } if cause.contains(REMEDY)), "{error}");
 
@@ -259,7 +259,7 @@ pub(crate) fn on_leader_stores_a_marked_record_or_checkpoint_only_after_the_upgr
     lab.lose(|_, _, _| false);
     lab.run(30 * SECOND);
     assert!(lab.node(leader).unwrap().is_upgraded());
-    assert_eq!(write(&mut lab, leader, Record::Nested(MARKED)), Fate::Durable);
+    assert_eq!(write(&mut lab, leader, Record::Nested(Some(()))), Fate::Durable);
     assert!(lab.disk(leader).unwrap().snapshot.is_some());
 }
 
