@@ -121,7 +121,9 @@ impl<S: Replicated, Q: Query<S::State>> Protocol<S, Q> {
     /// Whether this node writes values by position, or has one that a checkpoint would keep.
     #[inline]
     pub(crate) fn has_positions(&self) -> bool {
-        self.format() == Some(Format::Positions) || (self.migration.is_needed && self.stores_positions())
+        let writes_them =
+            self.format() == Some(Format::Positions) && !self.may_have_migrated(Format::Positions);
+        writes_them || (self.migration.is_needed && self.stores_positions())
     }
 
     fn stores_positions(&self) -> bool {

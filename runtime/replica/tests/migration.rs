@@ -250,6 +250,7 @@ pub(crate) fn a_state_that_only_positions_can_store_is_compacted_by_position_and
 
     let mut node = node.restart(config(), Items::default());
     assert_eq!(node.replay().unwrap().0.len(), 103);
+    node.disk();
     node.write(Item::Clear);
     node.disk();
     assert!(!node.replica().has_positions());
@@ -278,7 +279,13 @@ pub(crate) fn a_database_keeps_its_archive_until_the_last_member_has_caught_up()
         cluster.closed.remove(&id);
         cluster.lab.replace_disk(id, image_without_id());
     }
+
+    // One member is always down, so the cluster is not upgraded.
     cluster.start(ALL[0]).unwrap();
+    cluster.start(LATE).unwrap();
+    cluster.run_with_writes(2 * SECOND, 1);
+    cluster.kill(LATE);
+    cluster.run(SECOND);
     cluster.start(ALL[1]).unwrap();
     cluster.run_with_writes(4 * SECOND, 1000);
 

@@ -9,6 +9,7 @@ mod hall;
 mod hashring;
 mod initial_voters;
 mod list;
+mod migrated;
 mod names;
 mod on_leader;
 #[path = "../a3471d22/orders.rs"]
