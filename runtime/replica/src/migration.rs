@@ -177,8 +177,16 @@ impl<S: Replicated, Q: Query<S::State>> Protocol<S, Q> {
         let upto = self.migration.upto();
         let has_work = status.snapshot.index < upto || self.migration.in_database;
 
-        // A database does its tasks before the entries that wait for it.
-        let reached = if self.kind.is_database() { self.progress.upto } else { deliverable(&self.raft) };
+        // The next batches may have entries by position too.
+        if status.delivered < deliverable(&self.raft) {
+            return;
+        }
+
+        // A database does its tasks before the entries that wait for it. It can also be ahead of the log.
+        let mut reached = status.delivered;
+        if self.kind.is_database() {
+            reached = reached.min(self.progress.upto);
+        }
         if !has_work || reached < upto || reached <= self.migration.attempted_at {
             return;
         }
