@@ -10,6 +10,7 @@ mod hashring;
 mod initial_voters;
 mod list;
 mod marks;
+mod migrated;
 mod names;
 mod on_leader;
 #[path = "../a3471d22/orders.rs"]
