@@ -52,7 +52,7 @@ impl<'a> NodeRef<'a> {
 /// A node with a string that would count as an empty value in a configuration file.
 #[derive(Serialize)]
 #[serde(rename = "Node")]
-struct Verbatim<'a> {
+struct Unusual<'a> {
     name: &'a str,
     weight: Weight,
     path: &'a [Arc<str>],
@@ -80,7 +80,7 @@ impl Serialize for Node {
         let node @ NodeRef { name, weight, path } = NodeRef::of(self);
         let looks_empty = is_empty_value(name) || path.iter().any(|domain| is_empty_value(domain));
         if looks_empty && serializer.is_human_readable() {
-            return Verbatim { name, weight, path, verbatim: true }.serialize(serializer);
+            return Unusual { name, weight, path, verbatim: true }.serialize(serializer);
         }
         node.serialize(serializer)
     }

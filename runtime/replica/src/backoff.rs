@@ -120,6 +120,7 @@ impl<S: Replicated, Q: Query<S::State>> Protocol<S, Q> {
         let failure = Failure::Unstorable { path: why.path().unwrap_or_default() };
         let is_log_full = self.is_log_full();
         self.snapshots.is_written = false;
+        self.migration.on_compaction_rejected();
         self.snapshots.backoff.on_failure(now, why.clone(), is_log_full, self.config.raft.election_timeout);
         out.emit(Event::SnapshotFailed { why });
 

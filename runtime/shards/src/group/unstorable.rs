@@ -62,7 +62,8 @@ impl Group {
             }
         }
 
-        if let Err(why) = copy.apply(Entry::Cut(new, at.clone()), &mut Vec::new()) {
+        let cut = copy.apply(Entry::Cut(new, at.clone()), &mut Vec::new());
+        if let Err(why) = cut.and_then(|_| copy.check_outgoing()) {
             self.on_unstorable(why);
             return Ok(false);
         }

@@ -24,12 +24,14 @@ impl Entry {
 
 impl ReplicatedState {
     /// The state if it fits into an entry, and otherwise its checksum. `None` if names cannot store it.
-    pub(crate) fn initial_entry(&mut self) -> Result<Option<Entry>, Unreadable> {
-        let state = self.state.snapshot()?;
-        if state.iter().map(Bytes::len).sum::<usize>() <= BYTES_MAX {
-            return Ok(Some(Entry::Begin(state)));
+    pub(crate) fn initial_entry(&mut self) -> Option<Entry> {
+        // Before the cluster is upgraded, the snapshot of a state with a marked value fails.
+        if let Ok(state) = self.state.snapshot()
+            && state.iter().map(Bytes::len).sum::<usize>() <= BYTES_MAX
+        {
+            return Some(Entry::Begin(state));
         }
-        Ok(self.state.checksum().ok().map(Entry::with_checksum))
+        self.state.checksum().ok().map(Entry::with_checksum)
     }
 
     pub(super) fn check_initial_state(&mut self, checksum: u64) -> Result<(), Unreadable> {
