@@ -19,6 +19,7 @@ use crate::{
     common::{Site, name, stop_all},
     kinds::{InMemory, Kind, in_memory, start_database, start_node},
     lists::{BY_POSITION, Disk, Item, List, Order, OrderV2, Table, encoding},
+    logged::{logged, wait_for_line},
     tally::Tally,
 };
 

@@ -3,6 +3,7 @@
 use quorate_replica::Encoding;
 
 #[path = "../5960b4e4/marked_value.rs"]
+#[allow(clippy::option_option, reason = "such values need the marks")]
 mod marked_value;
 
 #[test]
