@@ -99,11 +99,13 @@ pub(crate) fn a_field_that_tells_null_from_missing_is_stored_beside_marks() {
         T::deserialize(from).map(Some)
     }
     values! {
+        #[derive(Eq, PartialOrd, Ord)]
         #[serde(bound(deserialize = "T: Deserialize<'de>"))]
         struct Patch<T> {
             #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "present")] name: Option<Option<T>>,
             other: Option<()>,
         }
+        struct Renamed { #[serde(alias = "value")] new: Patch<u8> }
     }
 
     assert!(!is_stored_with_marks(&Patch::<u8> { name: Some(None), other: None }));
@@ -113,6 +115,11 @@ pub(crate) fn a_field_that_tells_null_from_missing_is_stored_beside_marks() {
     assert!(is_stored_with_marks(
         &[None, Some(None), Some(Some(Json::Null))].map(|name| Patch { name, other: None })
     ));
+
+    let patch = || Patch::<u8> { name: Some(None), other: Some(()) };
+    assert!(is_stored_with_marks(&BTreeMap::from([(patch(), 1)])));
+    let bytes = Encoding::Names.encode(&Holder { value: patch() }).unwrap();
+    assert_eq!(Encoding::Names.decode(&bytes), Ok(Renamed { new: patch() }));
 }
 
 /// It asks for any value, as the keys of a vector clock do.

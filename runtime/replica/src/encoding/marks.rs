@@ -22,22 +22,31 @@ use super::{
 
 type Name = &'static str;
 
-/// Appends the marked form. `plain` is what the type has read from the plain bytes, if that is known.
+/// How many `Some` a type adds to a plain null, by path. A `deserialize_with` often does, to tell a null from a missing field.
+/// The marks must not add those again.
+type Implied = BTreeMap<u64, u16>;
+
+/// `plain` is what the type has read from the plain bytes, unless it has rejected them.
 #[cold]
-pub(super) fn write<T: Serialize>(
-    value: &T,
-    plain: Option<T>,
-    bytes: &mut Vec<u8>,
-) -> Result<(), encode::Error> {
-    let mut implied = BTreeMap::new();
+pub(super) fn implied(plain: Option<impl Serialize>) -> Result<Implied, encode::Error> {
+    let mut implied = Implied::new();
     if let Some(plain) = plain {
         let notes = RefCell::new(Notes::Implied(&mut implied));
         named::write(&Marker::root(&plain, &notes), &mut io::sink() as &mut dyn io::Write)?;
     }
+    Ok(implied)
+}
 
+/// Appends the marked form.
+#[cold]
+pub(super) fn write<T: Serialize>(
+    value: &T,
+    implied: &Implied,
+    bytes: &mut Vec<u8>,
+) -> Result<(), encode::Error> {
     let start = bytes.len();
     let mut marks = Vec::new();
-    let notes = RefCell::new(Notes::Marks { marks: &mut marks, implied: &implied });
+    let notes = RefCell::new(Notes::Marks { marks: &mut marks, implied });
     named::write(&Marker::root(value, &notes), &mut *bytes as &mut dyn io::Write)?;
 
     let mut header = vec![MARKED];
@@ -59,13 +68,8 @@ pub(super) fn split(bytes: &[u8]) -> Result<(Vec<u16>, &[u8]), decode::Error> {
 
 /// What a pass over a value collects.
 enum Notes<'a> {
-    /// How many `Some` the type adds to a plain null, by path. A `deserialize_with` often does, to tell a null from a missing
-    /// field. The marks must not add those again.
-    Implied(&'a mut BTreeMap<u64, u16>),
-    Marks {
-        marks: &'a mut Vec<u16>,
-        implied: &'a BTreeMap<u64, u16>,
-    },
+    Implied(&'a mut Implied),
+    Marks { marks: &'a mut Vec<u16>, implied: &'a Implied },
 }
 
 /// Wraps a value, its serializer, or that of its fields or elements.
