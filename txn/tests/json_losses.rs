@@ -97,6 +97,25 @@ pub(crate) fn a_computed_default_is_rejected_only_if_it_is_used() {
 }
 
 #[test]
+fn the_order_of_a_set_in_a_renamed_field_is_no_computed_default() {
+    /// Stands for a `HashSet` that is joined into a string.
+    fn reordered<'de, D: Deserializer<'de>>(from: D) -> Result<String, D::Error> {
+        thread_local!(static READINGS: Cell<usize> = const { Cell::new(0) });
+        READINGS.set(READINGS.get() + 1);
+
+        let mut letters = String::deserialize(from)?.chars().collect::<Vec<_>>();
+        let shift = READINGS.get() % letters.len();
+        letters.rotate_left(shift);
+        Ok(letters.into_iter().collect())
+    }
+    types! {
+        struct Grant { #[serde(alias = "old", deserialize_with = "reordered")] scopes: String }
+    }
+
+    assert_starts::<Grant>(&json!({ "old": "abcdefghijklmnopqrstuvwxyz" }));
+}
+
+#[test]
 pub(crate) fn a_generated_default_hides_no_removed_variant() {
     types! {
         struct Order { way: Way, #[serde(default = "fresh")] trace: u64 }

@@ -36,11 +36,18 @@ pub struct Rule {
 }
 
 impl Rule {
-    /// Checks what the type has written after reading `stored`.
+    /// Checks what the type has written after reading `stored`. If a further reading is written differently, `is_reordered` gets
+    /// its bytes, and can excuse that.
     ///
     /// # Errors
     /// That of `on_loss`, or the name of a field with a computed default.
-    pub fn check(self, stored: &[u8], rewritten: Vec<u8>, on_loss: OnLoss<'_>) -> Result<(), String> {
+    pub fn check(
+        self,
+        stored: &[u8],
+        rewritten: Vec<u8>,
+        on_loss: OnLoss<'_>,
+        is_reordered: &dyn Fn(&[u8]) -> bool,
+    ) -> Result<(), String> {
         let mut before = self.untyped.tally(stored);
         let mut after = self.untyped.tally(&rewritten);
 
@@ -63,11 +70,16 @@ impl Rule {
         // A large state has no room for a further copy.
         let first = after.buckets;
         drop(rewritten);
-        self.check_defaults(&before, &first)
+        self.check_defaults(&before, &first, is_reordered)
     }
 
     /// Reads the stored value again, and compares the fields that have gained leaves with those of the `first` reading.
-    fn check_defaults(self, stored: &Tally<'_>, first: &[Bucket]) -> Result<(), String> {
+    fn check_defaults(
+        self,
+        stored: &Tally<'_>,
+        first: &[Bucket],
+        is_reordered: &dyn Fn(&[u8]) -> bool,
+    ) -> Result<(), String> {
         let has_grown = |index: &usize| first[*index].count > stored.buckets[*index].count;
         let mut grown = (0..BUCKETS).filter(has_grown).peekable();
         if grown.peek().is_none() {
@@ -79,6 +91,9 @@ impl Rule {
         let Some(varying) = grown.find(|index| second.buckets[*index] != first[*index]) else {
             return Ok(());
         };
+        if is_reordered(&again) {
+            return Ok(());
+        }
 
         let loss = second.missing_in(stored, &|index| index == varying).unwrap_or_default();
         Err(format!("the default of {} {COMPUTED}", self.untyped.describe(&again, loss)))
