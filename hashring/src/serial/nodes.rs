@@ -56,7 +56,8 @@ struct Unusual<'a> {
     name: &'a str,
     weight: Weight,
     path: &'a [Arc<str>],
-    verbatim: bool,
+    /// Always `Some(())`, for which a replica marks the value. That keeps it from members with 0.2.0, which would stop at it.
+    verbatim: Option<()>,
 }
 
 /// A node for reading, with all its fields.
@@ -80,7 +81,7 @@ impl Serialize for Node {
         let node @ NodeRef { name, weight, path } = NodeRef::of(self);
         let looks_empty = is_empty_value(name) || path.iter().any(|domain| is_empty_value(domain));
         if looks_empty && serializer.is_human_readable() {
-            return Unusual { name, weight, path, verbatim: true }.serialize(serializer);
+            return Unusual { name, weight, path, verbatim: Some(()) }.serialize(serializer);
         }
         node.serialize(serializer)
     }

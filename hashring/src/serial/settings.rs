@@ -23,22 +23,21 @@ struct NodeFields {
     #[serde(default, deserialize_with = "list")]
     path: Vec<Arc<str>>,
     #[serde(default, deserialize_with = "only_in_text")]
-    verbatim: bool,
+    verbatim: Option<()>,
 }
 
 /// A binary format has no bytes for this field.
-fn only_in_text<'de, D: Deserializer<'de>>(deserializer: D) -> Result<bool, D::Error> {
-    if deserializer.is_human_readable() { bool::deserialize(deserializer) } else { Ok(false) }
+fn only_in_text<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<()>, D::Error> {
+    if deserializer.is_human_readable() { Option::deserialize(deserializer) } else { Ok(None) }
 }
 
 /// `weight` and `path` may be missing. Rejects unknown fields, and in human-readable formats an empty or null name or
-/// failure domain, unless the node has `verbatim: true`, as it does if it was serialized. The nodes of a serialized table need
-/// all fields.
+/// failure domain. A replica can store such a node all the same. The nodes of a serialized table need all fields.
 impl<'de> Deserialize<'de> for Node {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let is_text = deserializer.is_human_readable();
         let NodeFields { name, weight, path, verbatim } = NodeFields::deserialize(deserializer)?;
-        let is_checked = is_text && !verbatim;
+        let is_checked = is_text && verbatim.is_none();
 
         if is_checked && is_empty_value(&name) {
             return Err(D::Error::custom("the `name` of a node is empty or null"));

@@ -151,6 +151,15 @@ fn hashing(g: &mut Gen) -> Hashing {
 }
 
 /// At least one node. Not all tables support weights.
+#[test]
+fn a_node_that_the_last_release_rejects_waits_for_the_upgrade() {
+    for node in [Node::new("null"), Node::new("a").within([""])] {
+        assert_stored(&node);
+        let bytes = Encoding::Names.encode(&node).unwrap();
+        assert!(Encoding::Names.check_version(&bytes, false).is_err());
+    }
+}
+
 fn nodes(g: &mut Gen) -> Nodes {
     let mut names: BTreeSet<String> = any(g);
     names.insert(any(g));
