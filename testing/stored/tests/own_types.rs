@@ -150,7 +150,6 @@ fn hashing(g: &mut Gen) -> Hashing {
     *g.choose(&choices).unwrap()
 }
 
-/// At least one node. Not all tables support weights.
 #[test]
 fn a_node_that_the_last_release_rejects_waits_for_the_upgrade() {
     for node in [Node::new("null"), Node::new("a").within([""])] {
@@ -160,6 +159,7 @@ fn a_node_that_the_last_release_rejects_waits_for_the_upgrade() {
     }
 }
 
+/// At least one node. Not all tables support weights.
 fn nodes(g: &mut Gen) -> Nodes {
     let mut names: BTreeSet<String> = any(g);
     names.insert(any(g));
