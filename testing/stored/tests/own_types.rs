@@ -150,6 +150,15 @@ fn hashing(g: &mut Gen) -> Hashing {
     *g.choose(&choices).unwrap()
 }
 
+#[test]
+fn a_node_that_the_last_release_rejects_waits_for_the_upgrade() {
+    for node in [Node::new("null"), Node::new("a").within([""])] {
+        assert_stored(&node);
+        let bytes = Encoding::Names.encode(&node).unwrap();
+        assert!(Encoding::Names.check_version(&bytes, false).is_err());
+    }
+}
+
 /// At least one node. Not all tables support weights.
 fn nodes(g: &mut Gen) -> Nodes {
     let mut names: BTreeSet<String> = any(g);
