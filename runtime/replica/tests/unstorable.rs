@@ -193,6 +193,21 @@ pub(crate) fn the_first_command_fails_if_the_initial_state_cannot_be_stored() {
     node.restart(config(), Users::default()).write("colour".into());
 }
 
+/// The snapshot falls back to positions, which cannot store `flatten` at all.
+#[test]
+fn a_migrated_cluster_names_the_value_that_names_cannot_store() {
+    let mut node = Lab::start_by_position(config(), Users::default());
+    node.disk();
+    node.write("colour".into());
+    node.write("name".into());
+
+    let events = node.submit(Command::Compact);
+    let [.., Event::Failed { failure: Failure::Unstorable { path }, .. }] = events[..] else {
+        panic!("{events:?}")
+    };
+    assert_eq!(path.as_str(), "users.7", "{events:?}");
+}
+
 #[test]
 pub(crate) fn a_panic_in_snapshot_stops_the_node() {
     let mut node = Lab::start(config(), Users::default());
