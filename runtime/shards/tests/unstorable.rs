@@ -1,6 +1,6 @@
 //! A shard whose state cannot be stored keeps serving, so that a write can remove the value.
 
-use std::collections::BTreeMap;
+use std::{cell::Cell, collections::BTreeMap};
 
 use quorate_shards::{
     Error, Layout, Part, SnapshotReader, SnapshotWriter, StateMachine, Unreadable,
@@ -12,6 +12,11 @@ use crate::{
     backup::backup,
     lab::{Cluster, started_lab},
 };
+
+thread_local! {
+    /// The calls of `split_off` on all nodes of a test.
+    static SPLITS: Cell<usize> = const { Cell::new(0) };
+}
 
 /// It cannot be read back if a label is called `name`.
 #[derive(Clone, Serialize, Deserialize)]
@@ -55,6 +60,7 @@ impl Part for Users {
     }
 
     fn split_off(&mut self, at: &u64) -> Option<Self> {
+        SPLITS.set(SPLITS.get() + 1);
         Some(Self(self.0.split_off(at)))
     }
 }
@@ -121,6 +127,20 @@ pub(crate) fn a_split_waits_until_the_value_is_removed() {
     cluster.settle(1);
     assert_eq!(cluster.status(1).parts.len(), 2);
     assert_eq!(cluster.broken, [""; 0]);
+}
+
+#[test]
+fn a_leader_tries_a_split_only_once_while_its_cut_is_not_committed() {
+    let mut cluster = start(3);
+    cluster.call(1, Command::split::<Users>(&5)).unwrap();
+    SPLITS.set(0);
+
+    cluster.lab.lose(|_, _, message| format!("{message:?}").contains("Group { group: 1,"));
+    cluster.run_millis(800);
+    assert_eq!(SPLITS.get(), 1);
+
+    cluster.lab.lose(|_, _, _| false);
+    cluster.settle(1);
 }
 
 #[test]

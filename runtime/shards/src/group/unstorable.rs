@@ -55,11 +55,21 @@ impl Group {
             return Ok(false);
         }
 
-        let mut copy = self.replicated.clone();
+        let mut unapplied = Vec::new();
         for (_, entry) in raft.entries().filter(|(index, _)| *index > self.applied) {
             if let Some(data) = entry.payload.data() {
-                copy.apply(decode(data)?, &mut Vec::new())?;
+                unapplied.push(decode(data)?);
             }
+        }
+
+        // The new shard asks at every heartbeat, and a trial can take longer than that.
+        if unapplied.iter().any(|entry| matches!(entry, Entry::Cut(..))) {
+            return Ok(false);
+        }
+
+        let mut copy = self.replicated.clone();
+        for entry in unapplied {
+            copy.apply(entry, &mut Vec::new())?;
         }
 
         let cut = copy.apply(Entry::Cut(new, at.clone()), &mut Vec::new());
