@@ -222,6 +222,42 @@ pub(crate) fn an_automatic_compaction_does_not_hide_the_initial_state() {
 }
 
 #[test]
+pub(crate) fn a_state_that_the_application_has_stored_does_not_hide_the_initial_state() {
+    assert_members_agree(config_of, |lab| restart_with_own_state(lab, NodeId(3)));
+}
+
+#[test]
+pub(crate) fn a_later_first_command_does_not_replace_a_state_that_the_application_has_stored() {
+    let mut lab = cluster(|id| hall(id.0));
+    let is_leader = |id: &NodeId| lab.node(*id).unwrap().role() == Role::Leader;
+    let leader = MEMBERS.into_iter().find(is_leader).unwrap();
+    let [slow, other] = MEMBERS.into_iter().filter(|id| *id != leader).collect::<Vec<_>>()[..] else {
+        panic!("two followers")
+    };
+
+    lab.lose(move |from, _, _| from == slow);
+    lab.submit(slow, Command::Write("ann".into()));
+    lab.submit(leader, Command::Write("ben".into()));
+    lab.run(SECOND / 10);
+    restart_with_own_state(&mut lab, other);
+    lab.lose(|_, _, _| false);
+    lab.run(SECOND * 3);
+
+    let state = lab.node(other).unwrap().state();
+    assert_eq!((state.plan, state.bookings), (leader.0, 2));
+}
+
+fn restart_with_own_state(lab: &mut quorate_machine::Lab<Node<Hall<u64>>>, id: NodeId) {
+    let node = lab.node(id).unwrap();
+    let state = Hall { plan: node.state().plan, bookings: node.state().bookings };
+    let mut config = config_of(id);
+    config.raft.applied = node.applied();
+
+    lab.start(id, (config, state)).unwrap();
+    lab.run(SECOND);
+}
+
+#[test]
 pub(crate) fn a_log_that_is_full_of_elections_still_takes_a_first_command() {
     let mut small = config();
     small.raft.log_bytes_max = 1_000;
