@@ -1,13 +1,17 @@
 //! A cluster with positions migrates to names once all members run 0.3.
 
-use std::time::Duration;
+use std::{collections::BTreeMap, convert::Infallible, time::Duration};
 
 use quorate_machine::{Lab as ClusterLab, NodeId};
 use quorate_quorum::Voters;
 use quorate_raft::{Body, Role};
 use quorate_replica::{
     Command, Config, Encoding, Event, Failure, RaftConfig, Request, Response, Sessions, SnapshotReader,
-    SnapshotWriter, StateMachine, Unreadable, persistent::Archive as _,
+    SnapshotWriter, StateMachine, Unreadable,
+    persistent::{
+        Applier, Archive as _, Batch, Metadata, Owner, Persistent, PersistentStateMachine, Replies, Rows,
+        initialize, offline::Export,
+    },
 };
 use serde::{Deserialize, Serialize};
 
@@ -16,6 +20,7 @@ use crate::{
     databases,
     lab::{ByPosition, EntryKind, Lab, Node, config, image_without_id, kind_of, started_lab_storing},
     persistent::{ALL, SECOND},
+    unstorable::User,
 };
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -254,6 +259,103 @@ pub(crate) fn a_state_that_only_positions_can_store_is_compacted_by_position_and
     node.write(Item::Clear);
     node.disk();
     assert!(!node.replica().has_positions());
+}
+
+/// Each command adds a user with this label. Positions can store no user, so this stands for a type that has changed since
+/// the migration.
+#[derive(Default)]
+struct Users(BTreeMap<String, User>);
+
+impl StateMachine for Users {
+    type Command = Option<String>;
+    type Reply = ();
+
+    fn apply(&mut self, label: Option<String>) {
+        if let Some(label) = label {
+            self.0.insert(format!("with_{label}"), User::with_label(&label));
+        }
+    }
+
+    fn snapshot(&mut self, to: &mut SnapshotWriter) {
+        to.write(&self.0);
+    }
+
+    fn restore(&mut self, from: &mut SnapshotReader<'_>) -> Result<(), Unreadable> {
+        from.read_into(&mut self.0)
+    }
+}
+
+#[test]
+pub(crate) fn a_state_that_neither_encoding_can_store_fails_with_the_value_that_names_reject() {
+    let mut node = migrated(&config(), Users::default, None);
+    node.write(Some("age".into()));
+    node.write(Some("name".into()));
+
+    let events = node.submit(Command::Compact);
+    let Some(Event::Failed { failure: Failure::Unstorable { path }, .. }) = events.last() else {
+        panic!("{events:?}")
+    };
+    assert_eq!(path.as_str(), "with_name");
+}
+
+/// Once it is initialized, this database has a row that neither encoding can store.
+#[derive(Clone, Default)]
+struct UserTable {
+    header: Option<Vec<u8>>,
+}
+
+impl PersistentStateMachine for UserTable {
+    type Command = ();
+    type Reply = ();
+    type Row = BTreeMap<u64, User>;
+    type Staging = ();
+    type Error = Infallible;
+
+    fn metadata(&self, _: u32) -> Result<Option<Vec<u8>>, Infallible> {
+        Ok(self.header.clone())
+    }
+
+    fn apply(&mut self, batch: Batch<()>) -> Result<Replies<()>, Infallible> {
+        let replies = batch.try_map(|_, ()| Ok::<_, Infallible>(()))?;
+        self.header = replies.metadata().iter().map(|(_, value)| value.to_vec()).last();
+        Ok(replies)
+    }
+
+    fn sync(&mut self) -> Result<(), Infallible> {
+        Ok(())
+    }
+
+    fn snapshot(&self) -> Result<Rows<Self::Row, Infallible>, Infallible> {
+        let row = self.header.is_some().then(|| [(7, User::with_label("name"))].into());
+        Ok(Box::new(row.into_iter().map(Ok)))
+    }
+
+    fn begin_install(&mut self) -> Result<(), Infallible> {
+        Ok(())
+    }
+
+    fn write_chunk((): &mut (), _: Vec<Self::Row>) -> Result<(), Infallible> {
+        Ok(())
+    }
+
+    fn finish_install(&mut self, (): (), _: &Metadata) -> Result<(), Infallible> {
+        Ok(())
+    }
+}
+
+#[test]
+pub(crate) fn a_row_that_neither_encoding_can_store_fails_with_the_value_that_names_reject() {
+    const MIGRATED: u8 = 4;
+
+    let owner = Owner::new("test", ALL[0], 1);
+    let mut database = Persistent::new(UserTable::default());
+    initialize(&mut database, &owner).unwrap();
+    let applier = Applier::<_, fn(&UserTable)>::open(database, config(), &owner).unwrap();
+    let mut table = applier.state().clone();
+    table.header.as_mut().unwrap()[0] = MIGRATED;
+
+    let why = Export::new(&table).unwrap().read(1_000).unwrap_err();
+    assert_eq!(why.path().unwrap_or_default().as_str(), "7", "{why}");
 }
 
 #[test]
