@@ -13,7 +13,8 @@ use quorate_replica::{
     detached::{self, Detached},
     on_leader::{self, RecordError},
     persistent::{
-        Applier, Batch, Metadata, Owner, Persistent, PersistentStateMachine, Replies, Rows, initialize,
+        Applier, Batch, Metadata, Owner, Persistent, PersistentStateMachine, Replies, Rows, bootstrap,
+        initialize,
     },
     write_state,
 };
@@ -379,6 +380,27 @@ impl Tables {
         assert!(matches!(self.ask(ALL[0], once()), Event::Applied { reply: MARKED, .. }));
         self.ask(ALL[0], once())
     }
+}
+
+#[test]
+pub(crate) fn the_first_write_of_a_cluster_that_begins_with_a_database_may_be_marked() {
+    let id = ALL[0];
+    let config = crate::lab::config();
+    let owner = Owner::new("test", id, 1);
+    let mut table = Persistent::new(Table::default());
+    let mut image = Image::default();
+    for record in bootstrap(&mut table, &config, &owner, Seed::from_parts(1, 0)).unwrap() {
+        RaftNode::absorb(&mut image, record).unwrap();
+    }
+
+    let applier = Applier::open(table, config, &owner).unwrap();
+    let mut lab = Lab::new();
+    lab.replace_disk(id, image);
+    lab.start(id, applier.setup()).unwrap();
+    let mut tables = Tables { lab, appliers: [(id, applier)].into(), events: Vec::new() };
+
+    let event = tables.ask(id, Command::Write(Edit::Set(MARKED)));
+    assert!(matches!(event, Event::Applied { .. }), "{event:?}");
 }
 
 #[test]
