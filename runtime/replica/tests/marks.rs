@@ -106,6 +106,8 @@ pub(crate) fn a_field_that_tells_null_from_missing_is_stored_beside_marks() {
             other: Option<()>,
         }
         struct Renamed { #[serde(alias = "value")] new: Patch<u8> }
+        enum Bare { Closed }
+        enum Grown { Closed { reason: Option<u8> } }
     }
 
     assert!(!is_stored_with_marks(&Patch::<u8> { name: Some(None), other: None }));
@@ -120,6 +122,12 @@ pub(crate) fn a_field_that_tells_null_from_missing_is_stored_beside_marks() {
     assert!(is_stored_with_marks(&BTreeMap::from([(patch(), 1)])));
     let bytes = Encoding::Names.encode(&Holder { value: patch() }).unwrap();
     assert_eq!(Encoding::Names.decode(&bytes), Ok(Renamed { new: patch() }));
+
+    // Only the wrapped reader accepts the plain bytes of a variant that has gained or lost its fields.
+    let bytes = Encoding::Names.encode(&(patch(), Bare::Closed)).unwrap();
+    assert_eq!(Encoding::Names.decode(&bytes), Ok((patch(), Grown::Closed { reason: None })));
+    let bytes = Encoding::Names.encode(&(patch(), Grown::Closed { reason: None })).unwrap();
+    assert_eq!(Encoding::Names.decode(&bytes), Ok((patch(), Bare::Closed)));
 }
 
 /// It asks for any value, as the keys of a vector clock do.
