@@ -11,8 +11,12 @@ use core::cell::{Cell, RefCell};
 
 use super::{Event, Leaf, Observer};
 
-/// Fields are summed up in this many buckets. Only the leaves of buckets that differ are collected, which bounds the memory.
+/// Fields are summed up in this many buckets. Only the leaves of buckets that differ are collected.
 const BUCKETS: usize = 1_024;
+/// A collected leaf takes about 40 bytes, so those of one round take less memory than the value's bytes.
+const BYTES_PER_COLLECTED_LEAF: u64 = 64;
+/// A small value is compared in one round.
+const LEAVES_PER_ROUND_MIN: u64 = 1_024;
 
 const COMPUTED: &str = "differs in each reading, so nodes and restarts would disagree; give it a constant default \
     or make it an `Option`, and compute it only for new values";
@@ -201,25 +205,43 @@ impl Tally<'_> {
         if (0..BUCKETS).any(differs) { self.missing_in(other, &differs) } else { None }
     }
 
-    /// Finds the first leaf of these buckets that `other` has less often.
+    /// Finds a leaf of these buckets that `other` has less often. One bucket can have most of a large value, so the leaves are
+    /// divided by their hashes, and compared in rounds.
     fn missing_in(&self, other: &Tally<'_>, is_selected: &dyn Fn(usize) -> bool) -> Option<Loss> {
-        // How often `other` has each leaf. Equal leaves share an entry, so a list of bytes has at most 256.
-        let spare = RefCell::new(BTreeMap::<u64, u64>::new());
-        other.scan.for_each_leaf(other.bytes, |leaf| {
-            if is_selected(bucket_of(leaf)) {
-                *spare.borrow_mut().entry(leaf.hash).or_default() += 1;
+        let selected = (0..BUCKETS).filter(|index| is_selected(*index));
+        let leaves: u64 = selected.map(|index| self.buckets[index].count).sum();
+        let leaves_per_round = (self.bytes.len() as u64 / BYTES_PER_COLLECTED_LEAF).max(LEAVES_PER_ROUND_MIN);
+        let rounds = leaves.div_ceil(leaves_per_round);
+
+        (0..rounds).find_map(|round| {
+            self.missing_among(other, &|leaf| is_selected(bucket_of(leaf)) && leaf.hash % rounds == round)
+        })
+    }
+
+    fn missing_among(&self, other: &Tally<'_>, is_selected: &dyn Fn(Leaf) -> bool) -> Option<Loss> {
+        let unmatched = RefCell::new(BTreeMap::new());
+        self.scan.for_each_leaf(self.bytes, |leaf| {
+            if is_selected(leaf) {
+                let first = EqualLeaves { count: 0, name: leaf.name };
+                unmatched.borrow_mut().entry(leaf.hash).or_insert(first).count += 1;
             }
         });
 
-        let loss = Cell::new(None);
-        self.scan.for_each_leaf(self.bytes, |leaf| {
-            if is_selected(bucket_of(leaf)) {
-                match spare.borrow_mut().get_mut(&leaf.hash) {
-                    Some(count @ 1..) => *count -= 1,
-                    _ => loss.update(|first| first.or(Some(Loss { name: leaf.name }))),
-                }
+        other.scan.for_each_leaf(other.bytes, |leaf| {
+            if is_selected(leaf)
+                && let Some(equal) = unmatched.borrow_mut().get_mut(&leaf.hash)
+            {
+                equal.count = equal.count.saturating_sub(1);
             }
         });
-        loss.get()
+
+        let lost = unmatched.into_inner().into_values().find(|equal| equal.count > 0)?;
+        Some(Loss { name: lost.name })
     }
+}
+
+/// The leaves that have one hash.
+struct EqualLeaves {
+    count: u64,
+    name: u64,
 }

@@ -71,6 +71,22 @@ fn a_value_that_is_read_is_still_not_changed_or_discarded() {
     assert_names(restored::<Aliased<u8>>(Noted { amount: 1, note: 1 }), r#"the field "note""#);
 }
 
+/// A new field with the same name hides the loss from the sums, and the list needs several rounds.
+#[test]
+fn one_changed_element_of_a_long_list_is_found() {
+    values! {
+        struct Rounded { amount: Vec<f32>, #[serde(default)] tip: Bill<u8> }
+    }
+
+    let exact: Vec<f64> = (0..3_000).map(f64::from).collect();
+    assert!(restored::<Rounded>(Bill { amount: exact.clone() }).is_ok());
+    for place in 0..8 {
+        let mut amount = exact.clone();
+        amount[place] += 0.1;
+        assert_names(restored::<Rounded>(Bill { amount }), r#"the field "amount""#);
+    }
+}
+
 #[test]
 fn a_variant_or_struct_without_fields_may_gain_an_optional_one_and_be_rolled_back_until_it_is_set() {
     values! {

@@ -46,18 +46,34 @@ struct LaterFile {
     version: u32,
 }
 
+#[derive(Default, Serialize, Deserialize)]
+struct Series {
+    points: Vec<u64>,
+}
+
+/// The new field has the name of the largest one, so the two can be told apart only leaf by leaf.
+#[derive(Serialize, Deserialize)]
+struct LaterSeries {
+    points: Vec<u64>,
+    #[serde(default)]
+    summary: Series,
+}
+
 /// The snapshot counts too.
 #[track_caller]
-fn assert_restored_within_five_times<V: Serialize + DeserializeOwned>(seen: Option<()>) {
+fn assert_restored_within_five_times<Old, New>(value: impl Fn() -> Old)
+where
+    Old: Serialize + DeserializeOwned,
+    New: Serialize + DeserializeOwned,
+{
     let empty = ALLOCATOR.current_usage();
-    let file = || File { content: (0..100).cycle().take(1_000).collect(), seen };
-    let mut store = Store((0..200).map(|key| (key.to_string(), file())).collect());
+    let mut store = Store((0..200).map(|key| (key.to_string(), value())).collect());
     let state = ALLOCATOR.current_usage() - empty;
     let snapshot = write_state(&mut store, 10_000).unwrap();
     drop(store);
 
     ALLOCATOR.reset_peak_usage();
-    read_state(&mut Store::<V>(HashMap::new()), &snapshot).unwrap();
+    read_state(&mut Store::<New>(HashMap::new()), &snapshot).unwrap();
     let peak = ALLOCATOR.peak_usage() - empty;
     assert!(peak <= 5 * state, "a state of {state} bytes has taken {peak}");
 }
@@ -65,7 +81,12 @@ fn assert_restored_within_five_times<V: Serialize + DeserializeOwned>(seen: Opti
 #[test]
 fn a_restore_needs_at_most_five_times_the_state_even_with_marks_or_a_changed_type() {
     for seen in [None, Some(())] {
-        assert_restored_within_five_times::<File>(seen);
-        assert_restored_within_five_times::<LaterFile>(seen);
+        let file = || File { content: (0..100).cycle().take(1_000).collect(), seen };
+        assert_restored_within_five_times::<_, File>(file);
+        assert_restored_within_five_times::<_, LaterFile>(file);
     }
+
+    assert_restored_within_five_times::<_, LaterSeries>(|| Series {
+        points: (0..128).map(|n| n << 40).collect(),
+    });
 }
