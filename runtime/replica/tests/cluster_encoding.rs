@@ -74,6 +74,11 @@ fn after_a_joining_node_has_written(members: &[u64], encoding: Encoding) -> Vec<
         lab.start(NodeId(id), (config, Texts::default())).unwrap();
     }
     lab.submit(NodeId(1), Command::NewCluster);
+    write_while_joining(&mut lab, members)
+}
+
+/// Returns the log of node 1.
+fn write_while_joining(lab: &mut TextLab, members: &[u64]) -> Vec<EntryKind> {
     lab.run(SECOND);
 
     lab.start(NodeId(9), (config_of(9, members), Texts::default())).unwrap();
@@ -83,9 +88,15 @@ fn after_a_joining_node_has_written(members: &[u64], encoding: Encoding) -> Vec<
     kinds_on(lab.disk(NodeId(1)).unwrap())
 }
 
+#[test]
+pub(crate) fn a_joining_node_writes_the_first_command_of_a_new_cluster_with_names() {
+    let mut lab: TextLab = started_lab(0, &[NodeId(1)], |id| (config_of(id.0, &[1]), Texts::default()));
+    assert_eq!(write_while_joining(&mut lab, &[1]), [EntryKind::NamesAndInitialState]);
+}
+
 /// A restored cluster has an id, whatever its encoding.
 #[test]
-pub(crate) fn a_joining_node_waits_for_the_encoding_of_its_cluster() {
+fn a_joining_node_waits_for_the_encoding_of_its_cluster() {
     assert_eq!(after_a_joining_node_has_written(&[1], Encoding::Positions), [EntryKind::Migrated]);
     assert_eq!(after_a_joining_node_has_written(&[1, 2], Encoding::Names), [EntryKind::Names]);
 }

@@ -218,7 +218,15 @@ pub(crate) fn a_requested_compaction_does_not_hide_the_initial_state() {
 
 #[test]
 pub(crate) fn an_automatic_compaction_does_not_hide_the_initial_state() {
-    assert_members_agree(|id| Config { snapshot_log_bytes_min: 1, ..config_of(id) }, |_| {});
+    fn eager(id: NodeId) -> Config {
+        Config { snapshot_log_bytes_min: 1, ..config_of(id) }
+    }
+
+    // Only a node that restores its early snapshot treats it as a state with commands.
+    assert_members_agree(eager, |lab| {
+        lab.start(NodeId(3), (eager(NodeId(3)), hall(3))).unwrap();
+        lab.run(SECOND);
+    });
 }
 
 #[test]

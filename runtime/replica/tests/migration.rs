@@ -364,6 +364,7 @@ pub(crate) fn a_session_keeps_a_reply_that_only_positions_can_store() {
     let once = |number, command| Request::Once { session: 1, number, command };
     let mut node = migrated(&config(), new, Request::Open { sessions_max: 9 });
     node.write(once(1, ODD));
+    node.disk(); // so that the snapshot by position does not include the next command
     node.write(once(2, Item::Clear));
     node.submit(Command::Compact);
 
