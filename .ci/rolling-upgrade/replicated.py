@@ -71,20 +71,8 @@ class Replicated(Cluster):
             self.kill_a_leader_of_each_version(versions, old)
             print(f"node {node} is upgraded, and each version in the cluster has led since", flush=True)
 
-            if node == 1:
-                self.replace_a_disk_of_each_version(versions)
-
-        self.lose_and_replace_a_disk(1, versions)
-
-    def replace_a_disk_of_each_version(self, versions: dict[int, Path]) -> None:
-        """Only node 1 is upgraded. Without the old node 2, the removal of node 3 would complete the upgrade."""
-        self.lose_and_replace_a_disk(1, versions)
-
-        while (leader := self.wait_for_writes_under_one_leader()) != 1:
-            self.kill(leader)
-            self.wait_for_writes(NODES - {leader})
-            self.start(leader, versions[leader])
-        self.lose_and_replace_a_disk(3, versions)
+            # In a mixed cluster, this node is the only one of its version, so the leader has the other.
+            self.lose_and_replace_a_disk(3 if node == 2 else 1, versions)
 
     def lose_and_replace_a_disk(self, node: int, versions: dict[int, Path]) -> None:
         self.kill(node)

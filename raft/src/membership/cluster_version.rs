@@ -38,6 +38,13 @@ impl RaftNode {
         self.admission.report_upgraded();
     }
 
+    /// While this is set, the leader does not raise the cluster version. The replacement of a lost WAL removes a member and
+    /// adds it again, and an upgraded cluster could not add one that runs 0.2.0.
+    #[doc(hidden)]
+    pub const fn hold_cluster_version(&mut self, is_held: bool) {
+        self.membership.is_version_held = is_held;
+    }
+
     /// Whether the latest committed membership says that all members run 0.3.
     #[doc(hidden)]
     #[inline]
@@ -102,7 +109,10 @@ impl RaftNode {
     /// upgraded cluster can write.
     #[inline]
     pub(super) fn raise_cluster_version(&mut self, now: Time) {
-        if !self.awaits_releases() || !self.may_change() || self.members_to_upgrade().next().is_some() {
+        if !self.awaits_releases() || !self.may_change() || self.membership.is_version_held {
+            return;
+        }
+        if self.members_to_upgrade().next().is_some() {
             return;
         }
 

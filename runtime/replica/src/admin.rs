@@ -165,7 +165,7 @@ impl<S: Replicated, Q: Query<S::State>> Protocol<S, Q> {
     pub(crate) fn advance_replacements(&mut self, now: Time, out: &mut Out<S, Q>) {
         while self.admin.replacements.deadline().is_some_and(|at| at <= now) {
             let number = self.next_number();
-            match self.admin.replacements.next_step(now, number, &self.raft, &self.config.raft) {
+            match self.admin.replacements.next_step(now, number, &mut self.raft, &self.config.raft) {
                 Step::Submit(command) => self.feed(now, Input::Submit { tag: number, command }, out),
                 Step::End(tag, outcome) => out.emit(outcome_event(tag, outcome)),
                 Step::Wait => {}

@@ -94,7 +94,13 @@ impl Replacements {
     }
 
     /// Takes a step that is due. `number` is an unused tag for Raft.
-    pub(crate) fn next_step(&mut self, now: Time, number: Tag, raft: &RaftNode, config: &Config) -> Step {
+    pub(crate) fn next_step(&mut self, now: Time, number: Tag, raft: &mut RaftNode, config: &Config) -> Step {
+        let step = self.advance_first(now, number, raft, config);
+        self.hold_cluster_version(raft);
+        step
+    }
+
+    fn advance_first(&mut self, now: Time, number: Tag, raft: &RaftNode, config: &Config) -> Step {
         let mut replacement = self.pending.remove(0);
         let step = match replacement.advance(now, raft, config) {
             Ok(Advance::Done) => return Step::End(replacement.tag, Ok(())),
@@ -112,7 +118,12 @@ impl Replacements {
     }
 
     /// Returns the tag and the failure of a replacement that this rejection ends.
-    pub(crate) fn on_rejected(&mut self, number: Tag, refusal: Refusal) -> Option<(Tag, Failure)> {
+    pub(crate) fn on_rejected(
+        &mut self,
+        number: Tag,
+        refusal: Refusal,
+        raft: &mut RaftNode,
+    ) -> Option<(Tag, Failure)> {
         let position = self.pending.iter().position(|replacement| replacement.change == Some(number))?;
         self.pending[position].is_added = false;
 
@@ -123,7 +134,18 @@ impl Replacements {
                 | Refusal::NoOtherVoter
                 | Refusal::Restored { .. }
         );
-        is_final.then(|| (self.pending.remove(position).tag, Failure::Refused(refusal)))
+        if !is_final {
+            return None;
+        }
+
+        let replacement = self.pending.remove(position);
+        self.hold_cluster_version(raft);
+        Some((replacement.tag, Failure::Refused(refusal)))
+    }
+
+    /// The removal of the last member that runs 0.2.0 would complete the upgrade, and then it could not be added again.
+    fn hold_cluster_version(&self, raft: &mut RaftNode) {
+        raft.hold_cluster_version(!self.pending.is_empty());
     }
 
     /// The outcomes of all callers when the node stops.

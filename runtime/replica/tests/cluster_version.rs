@@ -157,6 +157,22 @@ pub(crate) fn a_marked_command_is_rejected_until_the_last_member_has_reported() 
     assert_eq!(lab.node(OLD).unwrap().state().value, MARKED);
 }
 
+/// The replacement removes it, and for a moment all members have reported 0.3.
+#[test]
+pub(crate) fn the_lost_wal_of_the_last_old_member_is_replaced_before_the_upgrade() {
+    let (mut lab, leader) = mixed(Cell::default);
+    lab.crash(OLD);
+    lab.replace_disk(OLD, Image::default());
+    lab.start(OLD, (config(OLD), Cell::default())).unwrap();
+
+    let tag = lab.submit(leader, Command::ReplaceVoterWal(OLD, "".into()));
+    assert_eq!(outcome(&mut lab, tag), Event::Done { tag });
+    lab.run(SECOND);
+    assert!(!lab.node(leader).unwrap().is_upgraded());
+
+    upgrade(&mut lab);
+}
+
 /// Submits two writes before the cluster exists. One initial member fails as soon as the other two are admitted.
 fn assert_first_write_may_be_marked(mut lab: Lab<Node<Cell>>) {
     start_all(&mut lab, Cell::default);
