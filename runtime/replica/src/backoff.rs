@@ -4,7 +4,7 @@ use alloc::boxed::Box;
 use core::time::Duration;
 
 use quorate_machine::Time;
-use quorate_raft::Refusal;
+use quorate_raft::{Refusal, Role};
 
 use crate::{
     Event, Failure, Query, Replicated, Unreadable,
@@ -102,7 +102,8 @@ impl<S, Q> Protocol<S, Q> {
     pub(crate) fn full_log(&self, refusal: Refusal, bytes: usize) -> Option<Failure> {
         let why = self.snapshots.backoff.error()?;
         let is_long = self.raft.status().log_bytes + bytes > self.config.raft.log_bytes_max / 2;
-        (refusal == Refusal::Busy && is_long)
+        let is_full = if self.raft.role() == Role::Leader { self.raft.needs_snapshot() } else { is_long };
+        (refusal == Refusal::Busy && is_full)
             .then(|| Failure::LogFull { path: why.path().unwrap_or_default() })
     }
 }

@@ -14,7 +14,7 @@ use quorate_machine::{Tag, Time, pacer::bytes_within};
 use quorate_raft::Refusal;
 
 use crate::{
-    Query, Replicated,
+    Failure, Query, Replicated,
     pending::Writes,
     protocol::{Out, Protocol},
 };
@@ -215,7 +215,7 @@ impl<S: Replicated, Q: Query<S::State>> Protocol<S, Q> {
         if bytes > max {
             self.on_write_refused(now, write.number, write.payload, Refusal::TooLarge { bytes, max }, out);
         } else if self.throttle.in_flight + self.throttle.waiting_bytes >= self.config.raft.log_bytes_max {
-            self.on_write_refused(now, write.number, write.payload, Refusal::Busy, out);
+            self.end_held(write.number, Failure::Busy, out);
         } else {
             self.throttle.on_full(now);
             self.throttle.waiting_bytes += bytes;
@@ -242,7 +242,7 @@ impl<S: Replicated, Q: Query<S::State>> Protocol<S, Q> {
 
         if self.throttle.has_leader && self.throttle.is_overdue(now) {
             while let Some(write) = self.throttle.pop_waiting() {
-                self.on_write_refused(now, write.number, write.payload, Refusal::Busy, out);
+                self.end_held(write.number, Failure::Busy, out);
             }
         }
     }

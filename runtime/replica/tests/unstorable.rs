@@ -162,6 +162,47 @@ pub(crate) fn a_full_log_names_the_path_and_a_remedy_that_works() {
 }
 
 #[test]
+fn an_overloaded_node_whose_log_is_not_full_is_only_busy() {
+    // Raft rejects the writes of the leader, and the throttle those of the follower.
+    let limits: [fn(&mut RaftConfig); 2] = [
+        |raft| raft.outstanding_max = 2,
+        |raft| {
+            raft.proposal_bytes_max = 100;
+            raft.snapshot_part_bytes_max = 100;
+            raft.batch_bytes_max = 1_024;
+            raft.inflight_bytes_max = 1_024;
+        },
+    ];
+    for (limit, role) in limits.into_iter().zip([Role::Leader, Role::Follower]) {
+        let mut lab: Cluster = started_lab(0, &IDS, |id| {
+            let (mut config, users) = member(id, 16_000);
+            limit(&mut config.raft);
+            (config, users)
+        });
+        lab.run(5 * SECOND);
+        let id = IDS.into_iter().find(|id| lab.node(*id).unwrap().role() == role).unwrap();
+        while lab.node(id).unwrap().raft().status().log_bytes < 9_000 {
+            label(&mut lab, id, "name").unwrap();
+        }
+
+        lab.lose(move |from, _, _| from == id);
+        for _ in 0..200 {
+            lab.submit(id, Command::Write("name".to_owned()));
+        }
+        lab.run(10 * SECOND);
+
+        let mut failures = Vec::new();
+        for (_, event) in lab.take_events() {
+            if let Event::Failed { failure, .. } = event {
+                failures.push(failure);
+            }
+        }
+        assert!(!failures.iter().any(|it| matches!(it, Failure::LogFull { .. })), "{role:?}: {failures:?}");
+        assert!(failures.contains(&Failure::Busy), "{role:?}: {failures:?}");
+    }
+}
+
+#[test]
 pub(crate) fn a_log_that_fills_after_the_removal_does_not_wait_for_the_backoff() {
     let mut lab = cluster();
     let leader = IDS.into_iter().find(|id| lab.node(*id).unwrap().role() == Role::Leader).unwrap();
