@@ -1,4 +1,7 @@
-//! An address is text in human-readable formats, or a list of bytes if it is empty or not UTF-8.
+//! An address is text in human-readable formats, or a list of bytes if it is not UTF-8.
+//!
+//! Settings files reject an empty one, and so does 0.2.0 in a stored value. It is written as `Some(())`, for which a replica marks
+//! the value, and so keeps it from members with 0.2.0.
 
 use alloc::vec::Vec;
 use core::fmt;
@@ -17,8 +20,9 @@ impl Serialize for Address {
             return self.0.serialize(serializer);
         }
         match core::str::from_utf8(&self.0) {
-            Ok(text) if !text.is_empty() => serializer.serialize_str(text),
-            Ok(_) | Err(_) => serializer.collect_seq(&self.0),
+            Ok("") => serializer.serialize_some(&()),
+            Ok(text) => serializer.serialize_str(text),
+            Err(_) => serializer.collect_seq(&self.0),
         }
     }
 }
@@ -44,17 +48,23 @@ impl<'de> Visitor<'de> for AddressVisitor {
     }
 
     fn visit_str<E: Error>(self, text: &str) -> Result<Bytes, E> {
-        if text.is_empty() {
-            return Err(E::custom("`address` is empty"));
-        }
         self.visit_bytes(text.as_bytes())
     }
 
     fn visit_bytes<E: Error>(self, bytes: &[u8]) -> Result<Bytes, E> {
+        if bytes.is_empty() {
+            return Err(E::custom("`address` is empty"));
+        }
         Ok(Bytes::copy_from_slice(bytes))
     }
 
+    fn visit_some<D: Deserializer<'de>>(self, unit: D) -> Result<Bytes, D::Error> {
+        <()>::deserialize(unit)?;
+        Ok(Bytes::new())
+    }
+
     fn visit_seq<A: SeqAccess<'de>>(self, bytes: A) -> Result<Bytes, A::Error> {
-        Vec::<u8>::deserialize(SeqAccessDeserializer::new(bytes)).map(Bytes::from)
+        let bytes = Vec::<u8>::deserialize(SeqAccessDeserializer::new(bytes))?;
+        self.visit_bytes(&bytes)
     }
 }

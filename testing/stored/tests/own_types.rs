@@ -267,6 +267,14 @@ fn the_types_of_gossip_are_stored() {
 }
 
 #[test]
+fn an_address_that_the_last_release_rejects_waits_for_the_upgrade() {
+    let builder = quorate_gossip::Builder::lan(NodeId(1), "");
+    assert_stored(&builder);
+    let bytes = Encoding::Names.encode(&builder).unwrap();
+    assert!(Encoding::Names.check_version(&bytes, false).is_err());
+}
+
+#[test]
 fn the_types_of_raft_are_stored() {
     use quorate_raft::{Config, Message, Record, Snapshot};
 
