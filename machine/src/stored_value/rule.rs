@@ -14,9 +14,9 @@ use super::{Event, Leaf, Observer};
 /// Fields are summed up in this many buckets. Only the leaves of buckets that differ are collected.
 const BUCKETS: usize = 1_024;
 /// A collected leaf takes about 40 bytes, so those of one round take less memory than the value's bytes.
-const BYTES_PER_COLLECTED_LEAF: u64 = 64;
+const BYTES_PER_COLLECTED_LEAF: usize = 64;
 /// A small value is compared in one round.
-const LEAVES_PER_ROUND_MIN: u64 = 1_024;
+const LEAVES_PER_ROUND_MIN: usize = 1_024;
 
 const COMPUTED: &str = "differs in each reading, so nodes and restarts would disagree; give it a constant default \
     or make it an `Option`, and compute it only for new values";
@@ -206,28 +206,55 @@ impl Tally<'_> {
     }
 
     /// Finds a leaf of these buckets that `other` has less often. One bucket can have most of a large value, so the leaves are
-    /// divided by their hashes, and compared in rounds.
+    /// compared in rounds, in the order of their hashes.
     fn missing_in(&self, other: &Tally<'_>, is_selected: &dyn Fn(usize) -> bool) -> Option<Loss> {
-        let selected = (0..BUCKETS).filter(|index| is_selected(*index));
-        let leaves: u64 = selected.map(|index| self.buckets[index].count).sum();
-        let leaves_per_round = (self.bytes.len() as u64 / BYTES_PER_COLLECTED_LEAF).max(LEAVES_PER_ROUND_MIN);
-        let rounds = leaves.div_ceil(leaves_per_round);
-
-        (0..rounds).find_map(|round| {
-            self.missing_among(other, &|leaf| is_selected(bucket_of(leaf)) && leaf.hash % rounds == round)
-        })
+        let mut first = 0;
+        loop {
+            let (leaves, last) = self.collect_from(first, is_selected);
+            let is_in_round =
+                |leaf: Leaf| is_selected(bucket_of(leaf)) && (first..=last).contains(&leaf.hash);
+            if let Some(loss) = other.missing_among(leaves, &is_in_round) {
+                return Some(loss);
+            }
+            first = last.checked_add(1)?;
+        }
     }
 
-    fn missing_among(&self, other: &Tally<'_>, is_selected: &dyn Fn(Leaf) -> bool) -> Option<Loss> {
-        let unmatched = RefCell::new(BTreeMap::new());
+    /// Collects the leaves of one round, and returns the hash at which it ends. Equal leaves share an entry, so a list of bytes
+    /// needs only one round.
+    fn collect_from(
+        &self,
+        first: u64,
+        is_selected: &dyn Fn(usize) -> bool,
+    ) -> (BTreeMap<u64, EqualLeaves>, u64) {
+        let leaves_max = (self.bytes.len() / BYTES_PER_COLLECTED_LEAF).max(LEAVES_PER_ROUND_MIN);
+        let leaves = RefCell::new(BTreeMap::new());
+        let last = Cell::new(u64::MAX);
+
         self.scan.for_each_leaf(self.bytes, |leaf| {
-            if is_selected(leaf) {
-                let first = EqualLeaves { count: 0, name: leaf.name };
-                unmatched.borrow_mut().entry(leaf.hash).or_insert(first).count += 1;
+            if !is_selected(bucket_of(leaf)) || !(first..=last.get()).contains(&leaf.hash) {
+                return;
+            }
+
+            let mut leaves = leaves.borrow_mut();
+            leaves.entry(leaf.hash).or_insert(EqualLeaves { count: 0, name: leaf.name }).count += 1;
+            if leaves.len() > leaves_max
+                && let Some((postponed, _)) = leaves.pop_last()
+            {
+                last.set(postponed - 1);
             }
         });
+        (leaves.into_inner(), last.get())
+    }
 
-        other.scan.for_each_leaf(other.bytes, |leaf| {
+    /// Finds one of these leaves that this value has less often.
+    fn missing_among(
+        &self,
+        leaves: BTreeMap<u64, EqualLeaves>,
+        is_selected: &dyn Fn(Leaf) -> bool,
+    ) -> Option<Loss> {
+        let unmatched = RefCell::new(leaves);
+        self.scan.for_each_leaf(self.bytes, |leaf| {
             if is_selected(leaf)
                 && let Some(equal) = unmatched.borrow_mut().get_mut(&leaf.hash)
             {

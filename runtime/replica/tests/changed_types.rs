@@ -87,6 +87,36 @@ fn one_changed_element_of_a_long_list_is_found() {
     }
 }
 
+/// Each round reads the whole value twice, and equal leaves need no further one.
+#[test]
+fn a_long_list_of_few_distinct_elements_is_compared_in_one_round() {
+    static READINGS: AtomicU64 = AtomicU64::new(0);
+
+    fn counted<'de, D: Deserializer<'de>>(from: D) -> Result<u8, D::Error> {
+        READINGS.fetch_add(1, Ordering::Relaxed);
+        u8::deserialize(from)
+    }
+
+    // Because of the alias, the rounds read the value as this type.
+    values! {
+        struct Old { bill: Bill<Vec<u8>>, note: u8 }
+        struct New {
+            bill: Bill<Vec<u8>>,
+            #[serde(alias = "note", deserialize_with = "counted")]
+            remark: u8,
+            #[serde(default)]
+            tip: Bill<Vec<u8>>,
+        }
+    }
+
+    let readings = |length: usize| {
+        let amount = (0..100).cycle().take(length).collect();
+        assert!(restored::<New>(Old { bill: Bill { amount }, note: 1 }).is_ok());
+        READINGS.swap(0, Ordering::Relaxed)
+    };
+    assert_eq!(readings(5_000), readings(100));
+}
+
 #[test]
 fn a_variant_or_struct_without_fields_may_gain_an_optional_one_and_be_rolled_back_until_it_is_set() {
     values! {
