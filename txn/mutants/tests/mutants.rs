@@ -11,6 +11,7 @@ mod hunt;
 mod tests {
     pub(crate) mod attempts;
     pub(crate) mod cancel;
+    #[path = "stored/checked_once.rs"]
     pub(crate) mod checked_once;
     pub(crate) mod cluster;
     pub(crate) mod commit_search;
@@ -22,16 +23,22 @@ mod tests {
     pub(crate) mod generated;
     pub(crate) mod give_up_search;
     pub(crate) mod idempotency;
+    #[path = "stored/json_deployments.rs"]
     pub(crate) mod json_deployments;
+    #[path = "stored/json_losses.rs"]
     pub(crate) mod json_losses;
+    #[path = "stored/json_normalized.rs"]
     pub(crate) mod json_normalized;
+    #[path = "stored/json_values.rs"]
     pub(crate) mod json_values;
     pub(crate) mod late;
     pub(crate) mod limits;
     pub(crate) mod lost_participant;
     pub(crate) mod lost_wal;
     pub(crate) mod lost_wal_search;
+    #[path = "stored/misread_values.rs"]
     pub(crate) mod misread_values;
+    #[path = "stored/other_scripts.rs"]
     pub(crate) mod other_scripts;
     pub(crate) mod outcomes;
     pub(crate) mod overload;
@@ -50,8 +57,10 @@ mod tests {
     pub(crate) mod termination;
     pub(crate) mod three_phase;
     pub(crate) mod timeouts;
+    #[path = "stored/types.rs"]
     pub(crate) mod types;
     pub(crate) mod uncalled;
+    #[path = "stored/unstorable.rs"]
     pub(crate) mod unstorable;
 }
 
