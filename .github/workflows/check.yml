@@ -35,7 +35,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        steps: [full-protocols, mutants, links test-lists pages]
+        steps: [full-protocols, mutants, primitive-mutants, links test-lists pages]
     runs-on: ubuntu-latest
     timeout-minutes: 90
     env:
@@ -43,6 +43,6 @@ jobs:
     steps:
       - uses: actions/checkout@v7
       - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal --no-self-update
-      - if: contains(fromJSON('["full-protocols", "mutants"]'), matrix.steps)
+      - if: contains(fromJSON('["full-protocols", "mutants", "primitive-mutants"]'), matrix.steps)
         run: cargo install --locked cargo-nextest --version 0.9.155
       - run: .ci/run ${{ matrix.steps }}
