@@ -19,13 +19,18 @@ pub(crate) fn checkpoint_has_positions(node: &impl Durable<Record = Record>) -> 
     in_snapshot || image.entries.iter().any(|entry| kind_of(entry) == Some(EntryKind::Positions))
 }
 
-/// If all members of an upgraded cluster are healthy, none keeps a value by position.
+/// If all members of an upgraded cluster are healthy, none keeps a value by position. A removed node may still be in the
+/// membership of its own log.
 pub(crate) fn have_migrated<S>(view: &View<'_, S>, raft: fn(&S::Machine) -> &RaftNode) -> Result<(), String>
 where
     S: Subject<Machine: Durable<Record = Record>>,
 {
     for id in view.core().iter() {
         let Some(machine) = view.node(id).and_then(Node::machine) else { continue };
+        if raft(machine).knows_own_removal() {
+            continue;
+        }
+
         let members = raft(machine).members().addresses();
         let has_leader = raft(machine).status().leader.is_some();
         let are_healthy = members.contains_key(&id) && members.keys().all(|id| view.core().contains(*id));

@@ -321,17 +321,29 @@ impl<K: Kind> Subject for Cluster<K> {
         marks::mark(view, step, marks);
     }
 
-    /// No log stays full, unless its state cannot be stored, and no node keeps positions.
+    /// No log stays full, and no node keeps positions, unless the state cannot be stored.
     fn at_rest(&self, view: &View<'_, Self>) -> Result<(), String> {
-        let is_full = |node: &&quorate_sim::Node<Self>| {
-            let Some(machine) = node.machine() else { return false };
+        let mut may_keep_positions = false;
+        for node in view.nodes() {
+            let Some(machine) = node.machine() else { continue };
             let is_unstorable = self.has_fragile_state && machine.sum().is_none_or(|sum| sum % 2 == 1);
-            machine.raft().needs_snapshot() && !is_unstorable
-        };
-        match view.nodes().iter().find(is_full) {
-            Some(node) => Err(format!("the log of {} is full, and nobody compacts it", node.id())),
-            None => encodings::have_migrated(view, |machine| machine.raft()),
+            if machine.raft().needs_snapshot() && !is_unstorable {
+                return Err(format!("the log of {} is full, and nobody compacts it", node.id()));
+            }
+
+            // If the last command has repaired the state just before a fallback to positions, only a further write can
+            // replace that snapshot.
+            let status = machine.raft().status();
+            let awaits_write = self.has_fragile_state && status.snapshot.index == status.last.index;
+            if is_unstorable || (awaits_write && encodings::checkpoint_has_positions(machine)) {
+                may_keep_positions = true;
+            }
         }
+
+        if may_keep_positions {
+            return Ok(());
+        }
+        encodings::have_migrated(view, |machine| machine.raft())
     }
 
     fn invariants(&self) -> Vec<Box<dyn Invariant<Self>>> {
